@@ -1,7 +1,9 @@
 //! A Merkle log reduced to what appending needs: the roots of its perfect subtrees.
 
+use std::borrow::Cow;
+
 use crate::cursor::Cursor;
-use crate::hash::{EMPTY_ROOT, Hash, node_hash};
+use crate::hash::{EMPTY_ROOT, Hash, node_hash, node_hashes};
 use crate::leaf::DecodeError;
 use crate::run::Run;
 
@@ -72,10 +74,29 @@ impl Frontier {
 
     /// Appends many leaves, given their leaf hashes in order.
     pub fn extend(&mut self, leaf_hashes: &[Hash]) {
-        match leaf_hashes {
-            [leaf_hash] => self.push(*leaf_hash),
-            _ => self.append(&Run::new(self.size, leaf_hashes)),
+        self.extend_telling(leaf_hashes, |_, _, _| {});
+    }
+
+    /// The same, and tells of the perfect subtrees that they complete, lowest first: the level, the number of the first one
+    /// as in [`perfect_subtrees`], and their roots.
+    ///
+    /// # Panics
+    /// When the log would have more than `u64::MAX` leaves.
+    pub fn extend_telling(&mut self, leaf_hashes: &[Hash], mut completed: impl FnMut(u8, u64, &[Hash])) {
+        let size = self.size.checked_add(leaf_hashes.len() as u64).expect("fewer than 2^64 leaves");
+        let (mut level, mut new, mut unpaired) = (0, Cow::Borrowed(leaf_hashes), Vec::new());
+        while let Some(first) = new.first() {
+            let number = self.size >> level;
+            completed(level, number, &new);
+            let left = self.roots.pop_if(|_| number % 2 == 1);
+            let (pairs, alone) = new[usize::from(left.is_some())..].as_chunks();
+            unpaired.extend_from_slice(alone);
+            let first_pair = left.map(|left| [left, *first]);
+            (level, new) = (level + 1, Cow::Owned(node_hashes(first_pair.iter().chain(pairs))));
         }
+        self.roots.extend(unpaired.iter().rev());
+        self.size = size;
+        assert_eq!(self.roots.len(), size.count_ones() as usize);
     }
 
     /// Number of leaves.
@@ -145,3 +166,28 @@ pub(crate) fn fold(roots: &[Hash]) -> Hash {
 }
 
 const ROOTS_MAX: usize = 64;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn leaves_appended_together_complete_the_subtrees_that_they_would_one_by_one() {
+        let hashes: Vec<Hash> = (0..40).map(|leaf| crate::leaf_hash(&[leaf])).collect();
+        let pushed = |hashes: &[Hash]| {
+            let mut log = Frontier::new();
+            hashes.iter().for_each(|hash| log.push(*hash));
+            log
+        };
+        for (start, end) in (0..40).flat_map(|start| (start..=40).map(move |end| (start, end))) {
+            let (mut log, mut told) = (pushed(&hashes[..start]), Vec::new());
+            log.extend_telling(&hashes[start..end], |level, first, roots| {
+                told.extend((first as usize..).zip(roots).map(|(number, root)| (level, number, *root)));
+            });
+            let completed = (0..6).flat_map(|level| (start >> level..end >> level).map(move |number| (level, number)));
+            let root = |level: u8, number: usize| pushed(&hashes[number << level..][..1 << level]).root();
+            let expected: Vec<_> = completed.map(|(level, number)| (level, number, root(level, number))).collect();
+            assert_eq!((log, told), (pushed(&hashes[..end]), expected), "{start} to {end}");
+        }
+    }
+}

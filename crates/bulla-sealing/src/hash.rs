@@ -1,12 +1,13 @@
 //! SHA-256 as the log uses it: one way to hash a leaf, another to hash an inner node.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::short_sha::{hash_all, hash_each, hash_pair, hash_prefixed, pad_pair};
+use crate::short_sha::{hash_each, hash_pair, hash_pairs, hash_prefixed};
 
 /// A SHA-256 output: of a leaf, of an inner node, or of a whole tree.
 ///
@@ -16,7 +17,7 @@ use crate::short_sha::{hash_all, hash_each, hash_pair, hash_prefixed, pad_pair};
 /// assert_eq!(hash.to_string().parse(), Ok(hash));
 /// assert_eq!(Hash::from_base64(&hash.to_base64()), Some(hash));
 /// ```
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Hash(pub [u8; 32]);
 
 impl Hash {
@@ -53,7 +54,7 @@ pub fn leaf_hash(leaf: &[u8]) -> Hash {
 /// assert_eq!(leaf_hashes([&b"one"[..], b"three"]), [leaf_hash(b"one"), leaf_hash(b"three")]);
 /// ```
 pub fn leaf_hashes<'a>(leaves: impl IntoIterator<Item = &'a [u8]>) -> Vec<Hash> {
-    hash_each(&[LEAF_PREFIX], leaves.into_iter())
+    hash_each([LEAF_PREFIX], leaves.into_iter())
 }
 
 /// Hash of an inner node: `SHA-256(01 || left || right)` (RFC 9162 section 2.1.1).
@@ -62,10 +63,8 @@ pub fn node_hash(left: &Hash, right: &Hash) -> Hash {
 }
 
 /// The inner nodes above these pairs, in their order.
-pub(crate) fn node_hashes(pairs: &[[Hash; 2]]) -> Vec<Hash> {
-    let mut nodes = Vec::with_capacity(pairs.len());
-    hash_all(pairs.iter(), |[left, right], blocks| pad_pair(NODE_PREFIX, left, right, blocks), &mut nodes);
-    nodes
+pub(crate) fn node_hashes<'a>(pairs: impl Iterator<Item = &'a [Hash; 2]>) -> Vec<Hash> {
+    hash_pairs(NODE_PREFIX, pairs.map(<[Hash; 2]>::each_ref))
 }
 
 /// Root of the tree without leaves: SHA-256 of nothing.
@@ -78,6 +77,22 @@ pub const EMPTY_ROOT: Hash = Hash([
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a hash is written as 64 lower-case hexadecimal digits")]
 pub struct HashTextError;
+
+/// The order of the bytes. The first eight nearly always tell it.
+impl Ord for Hash {
+    #[inline]
+    fn cmp(&self, other: &Hash) -> Ordering {
+        let first = |hash: &Hash| u64::from_be_bytes(*hash.0.first_chunk().expect("8 of 32 bytes"));
+        first(self).cmp(&first(other)).then_with(|| self.0.cmp(&other.0))
+    }
+}
+
+impl PartialOrd for Hash {
+    #[inline]
+    fn partial_cmp(&self, other: &Hash) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 impl fmt::Display for Hash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -48,11 +48,11 @@ impl AsRef<Leaves> for Planned {
 ///           ┌─┴─┐ ┌─┴─┐
 ///           ○   ○ ○   ○
 /// ```
-pub(crate) struct Plan {
+pub(crate) struct Plan<'a> {
     /// What is known, and room for what will be.
     hashes: Vec<Hash>,
     /// Each with the place of its hash.
-    leaves: (Vec<MapLeaf>, Vec<u32>),
+    leaves: (Vec<&'a MapLeaf>, Vec<u32>),
     rounds: Vec<Vec<Fork>>,
 }
 
@@ -70,9 +70,9 @@ struct Fork {
     node: u32,
 }
 
-impl Plan {
+impl<'a> Plan<'a> {
     /// A plan for so many changes.
-    pub(crate) fn new(changes: usize) -> Plan {
+    pub(crate) fn new(changes: usize) -> Plan<'a> {
         let mut hashes = Vec::with_capacity(8 * changes);
         hashes.push(Hash::ZERO);
         let leaves = (Vec::with_capacity(2 * changes), Vec::with_capacity(2 * changes));
@@ -80,7 +80,8 @@ impl Plan {
     }
 
     /// A leaf, which is not hashed yet.
-    pub(crate) fn leaf(&mut self, leaf: MapLeaf) -> Planned {
+    #[inline]
+    pub(crate) fn leaf(&mut self, leaf: &'a MapLeaf) -> Planned {
         let place = self.room_for(Hash::ZERO);
         self.leaves.0.push(leaf);
         self.leaves.1.push(place);
@@ -88,6 +89,7 @@ impl Plan {
     }
 
     /// The one above two others. If there is but one leaf in them, it is that leaf.
+    #[inline]
     pub(crate) fn above(&mut self, left: Planned, right: Planned) -> Planned {
         if let Some(only) = only([&left, &right]) {
             return *only;

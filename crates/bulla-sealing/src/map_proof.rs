@@ -3,7 +3,7 @@
 use crate::cursor::Cursor;
 use crate::hash::Hash;
 use crate::leaf::{DecodeError, rule};
-use crate::short_sha::{hash_all, hash_pair, pad_pair};
+use crate::short_sha::{hash_pair, hash_pairs};
 
 /// Most hashes beside the way down to a key: one for each of its bits.
 pub const MAP_DEPTH_MAX: usize = 256;
@@ -128,16 +128,12 @@ pub(crate) fn map_node_hash(left: &Hash, right: &Hash) -> Hash {
 
 /// The nodes above these pairs, in their order.
 pub(crate) fn map_nodes<'a>(pairs: impl Iterator<Item = [&'a Hash; 2]>) -> Vec<Hash> {
-    let mut nodes = Vec::with_capacity(pairs.size_hint().1.unwrap_or_default());
-    hash_all(pairs, |[left, right], blocks| pad_pair(NODE_PREFIX, left, right, blocks), &mut nodes);
-    nodes
+    hash_pairs(NODE_PREFIX, pairs)
 }
 
 /// The hashes of these leaves, in their order.
-pub(crate) fn map_leaves(leaves: &[MapLeaf]) -> Vec<Hash> {
-    let mut hashes = Vec::with_capacity(leaves.len());
-    hash_all(leaves.iter(), |MapLeaf { key, value }, blocks| pad_pair(LEAF_PREFIX, key, value, blocks), &mut hashes);
-    hashes
+pub(crate) fn map_leaves(leaves: &[&MapLeaf]) -> Vec<Hash> {
+    hash_pairs(LEAF_PREFIX, leaves.iter().map(|leaf| [&leaf.key, &leaf.value]))
 }
 
 /// Bit number `place` of a key, the first being the highest bit of its first byte.

@@ -1,5 +1,7 @@
 //! A run of leaves, hashed up to what a log needs of it: so many runs are hashed at once and appended in their order.
 
+use std::borrow::Cow;
+
 use crate::frontier::fold;
 use crate::hash::{Hash, node_hashes};
 
@@ -68,20 +70,20 @@ impl Run {
 
 /// The subtrees of one height that are part of a higher one, perhaps; and those below that are not.
 #[derive(Clone)]
-struct Level {
+struct Level<'a> {
     level: u8,
     /// Number of the first one among those of its height in the whole log.
     place: u64,
-    hashes: Vec<Hash>,
+    hashes: Cow<'a, [Hash]>,
     /// Subtrees on the left whose left neighbour belongs to the log before; lowest first.
     begin: Vec<(u8, Hash)>,
     /// Subtrees on the right that have no right neighbour yet; lowest first.
     end: Vec<(u8, Hash)>,
 }
 
-impl Level {
-    fn lowest(leaf_hashes: &[Hash]) -> Level {
-        Level { level: 0, place: 0, hashes: leaf_hashes.to_vec(), begin: Vec::new(), end: Vec::new() }
+impl<'a> Level<'a> {
+    fn lowest(leaf_hashes: &'a [Hash]) -> Level<'a> {
+        Level { level: 0, place: 0, hashes: leaf_hashes.into(), begin: Vec::new(), end: Vec::new() }
     }
 
     fn rise(&mut self) {
@@ -93,7 +95,7 @@ impl Level {
         if skipped + 2 * pairs < self.hashes.len() {
             self.end.push((self.level, self.hashes[skipped + 2 * pairs]));
         }
-        self.hashes = node_hashes(self.hashes[skipped..].as_chunks().0);
+        self.hashes = node_hashes(self.hashes[skipped..].as_chunks().0.iter()).into();
         (self.level, self.place) = (self.level + 1, self.place.div_ceil(2));
     }
 

@@ -1,7 +1,5 @@
 //! SHA-256 of short messages that begin with a byte of their kind: padded in place, and two of them at once.
 
-use std::iter;
-
 use sha2::block_api::compress256;
 use sha2::{Digest, Sha256};
 
@@ -11,7 +9,8 @@ use crate::hash::Hash;
 pub(crate) type Blocks<const N: usize> = [[u8; BLOCK]; N];
 
 /// Writes `prefix || left || right`, padded.
-pub(crate) fn pad_pair(prefix: u8, left: &Hash, right: &Hash, [first, last]: &mut Blocks<2>) {
+#[inline]
+fn pad_pair(prefix: u8, left: &Hash, right: &Hash, [first, last]: &mut Blocks<2>) {
     first[0] = prefix;
     first[1..33].copy_from_slice(&left.0);
     first[33..].copy_from_slice(&right.0[..31]);
@@ -21,22 +20,23 @@ pub(crate) fn pad_pair(prefix: u8, left: &Hash, right: &Hash, [first, last]: &mu
     last[LENGTH_AT..].copy_from_slice(&(65_u64 * 8).to_be_bytes());
 }
 
-/// Writes `prefix || message`, padded.
-///
-/// # Panics
-/// When that takes more or fewer than `N` blocks.
-fn pad<const N: usize>(prefix: &[u8], message: &[u8], blocks: &mut Blocks<N>) {
-    let length = prefix.len() + message.len();
-    assert_eq!(blocks_of(length), N, "blocks of {length} bytes");
+/// Writes `prefix || message`, padded, into as many blocks as that takes.
+#[inline]
+fn pad<const P: usize>(prefix: [u8; P], message: &[u8], blocks: &mut [[u8; BLOCK]]) {
+    let length = P + message.len();
+    // The padding is in the last two at most.
+    blocks[length / BLOCK] = [0; BLOCK];
+    let last = &mut blocks[blocks_of(length) - 1];
+    *last = [0; BLOCK];
+    last[LENGTH_AT..].copy_from_slice(&(8 * length as u64).to_be_bytes());
     let bytes = blocks.as_flattened_mut();
-    bytes[..prefix.len()].copy_from_slice(prefix);
-    bytes[prefix.len()..length].copy_from_slice(message);
+    bytes[..P].copy_from_slice(&prefix);
+    bytes[P..length].copy_from_slice(message);
     bytes[length] = END_OF_MESSAGE;
-    bytes[length + 1..].fill(0);
-    blocks[N - 1][LENGTH_AT..].copy_from_slice(&(8 * length as u64).to_be_bytes());
 }
 
 /// Blocks that so many bytes take with their padding.
+#[inline]
 fn blocks_of(length: usize) -> usize {
     (length + 1 + 8).div_ceil(BLOCK)
 }
@@ -52,7 +52,7 @@ pub(crate) fn hash_pair(prefix: u8, left: &Hash, right: &Hash) -> Hash {
 pub(crate) fn hash_prefixed(prefix: u8, message: &[u8]) -> Hash {
     fn padded<const N: usize>(prefix: u8, message: &[u8]) -> Hash {
         let mut blocks = [[0; BLOCK]; N];
-        pad(&[prefix], message, &mut blocks);
+        pad([prefix], message, &mut blocks);
         hash(&blocks)
     }
     match blocks_of(1 + message.len()) {
@@ -65,43 +65,68 @@ pub(crate) fn hash_prefixed(prefix: u8, message: &[u8]) -> Hash {
 }
 
 /// `SHA-256(prefix || message)` of each message, in their order. Neighbours of like length are hashed together.
-pub(crate) fn hash_each<M: AsRef<[u8]>>(prefix: &[u8], messages: impl Iterator<Item = M>) -> Vec<Hash> {
-    let mut hashes = Vec::with_capacity(messages.size_hint().0);
-    let blocks_of = |message: &M| blocks_of(prefix.len() + message.as_ref().len());
-    let mut messages = messages.peekable();
-    while let Some(blocks) = messages.peek().map(blocks_of) {
-        let alike = iter::from_fn(|| messages.next_if(|message| blocks_of(message) == blocks));
-        match blocks {
-            1 => hash_all::<1, _>(alike, |message, blocks| pad(prefix, message.as_ref(), blocks), &mut hashes),
-            2 => hash_all::<2, _>(alike, |message, blocks| pad(prefix, message.as_ref(), blocks), &mut hashes),
-            3 => hash_all::<3, _>(alike, |message, blocks| pad(prefix, message.as_ref(), blocks), &mut hashes),
-            _ => hashes.extend(alike.map(|message| {
-                Hash(Sha256::new().chain_update(prefix).chain_update(message.as_ref()).finalize().into())
-            })),
-        }
-    }
-    hashes
+pub(crate) fn hash_each<const P: usize>(prefix: [u8; P], messages: impl Iterator<Item: AsRef<[u8]>>) -> Vec<Hash> {
+    let mut gathered = Gathered::new(messages.size_hint());
+    messages.for_each(|message| match blocks_of(P + message.as_ref().len()) {
+        blocks @ 1..=3 => pad(prefix, message.as_ref(), gathered.room(blocks)),
+        _ => gathered.hash_long(&prefix, message.as_ref()),
+    });
+    gathered.finish()
 }
 
-/// Appends the hash of every message, which `pad` writes.
-pub(crate) fn hash_all<const N: usize, M>(
-    mut messages: impl Iterator<Item = M>,
-    pad: impl Fn(M, &mut Blocks<N>),
-    hashes: &mut Vec<Hash>,
-) {
-    let mut gathered = [[[0; BLOCK]; N]; GATHERED];
-    loop {
-        let mut count = 0;
-        for (blocks, message) in gathered.iter_mut().zip(messages.by_ref()) {
-            pad(message, blocks);
-            count += 1;
+/// `SHA-256(prefix || left || right)` of each pair, in their order.
+pub(crate) fn hash_pairs<'a>(prefix: u8, pairs: impl Iterator<Item = [&'a Hash; 2]>) -> Vec<Hash> {
+    let mut gathered = Gathered::new(pairs.size_hint());
+    pairs.for_each(|[left, right]| pad_pair(prefix, left, right, gathered.room(2).try_into().expect("two blocks")));
+    gathered.finish()
+}
+
+/// Padded messages of one length that wait to be hashed, as what was just written is slow to read; and the hashes of those
+/// before them.
+struct Gathered {
+    blocks: Blocks<GATHERED>,
+    used: usize,
+    /// Blocks of each message.
+    of_message: usize,
+    hashes: Vec<Hash>,
+}
+
+impl Gathered {
+    #[inline]
+    fn new((least, most): (usize, Option<usize>)) -> Gathered {
+        let hashes = Vec::with_capacity(most.unwrap_or(least));
+        Gathered { blocks: [[0; BLOCK]; GATHERED], used: 0, of_message: 2, hashes }
+    }
+
+    /// Where the next message goes, which has one to three blocks.
+    #[inline]
+    fn room(&mut self, blocks: usize) -> &mut [[u8; BLOCK]] {
+        if self.used == GATHERED || self.of_message != blocks {
+            self.hash();
+            self.of_message = blocks;
         }
-        let (pairs, alone) = gathered[..count].as_chunks();
-        hashes.extend(pairs.iter().flat_map(hash_both));
-        hashes.extend(alone.iter().map(hash));
-        if count < GATHERED {
-            return;
+        self.used += blocks;
+        &mut self.blocks[self.used - blocks..][..blocks]
+    }
+
+    fn hash_long(&mut self, prefix: &[u8], message: &[u8]) {
+        self.hash();
+        self.hashes.push(Hash(Sha256::new().chain_update(prefix).chain_update(message).finalize().into()));
+    }
+
+    fn hash(&mut self) {
+        fn of<const N: usize>(blocks: &[[u8; BLOCK]], hashes: &mut Vec<Hash>) {
+            let (pairs, alone) = blocks.as_chunks::<N>().0.as_chunks();
+            pairs.iter().for_each(|pair| hashes.extend_from_slice(&hash_both(pair)));
+            hashes.extend(alone.iter().map(hash));
         }
+        [of::<1>, of::<2>, of::<3>][self.of_message - 1](&self.blocks[..self.used], &mut self.hashes);
+        self.used = 0;
+    }
+
+    fn finish(&mut self) -> Vec<Hash> {
+        self.hash();
+        std::mem::take(&mut self.hashes)
     }
 }
 
@@ -124,8 +149,8 @@ fn hash<const N: usize>(blocks: &Blocks<N>) -> Hash {
 }
 
 pub(crate) const BLOCK: usize = 64;
-/// Messages that are written before they are hashed: what was just written is slow to read.
-const GATHERED: usize = 8;
+/// Blocks that are hashed at once: an even number of messages of one, two or three.
+const GATHERED: usize = 24;
 /// The padding of FIPS 180-4 section 5.1.1: a one bit, zeros, and the length in bits.
 const END_OF_MESSAGE: u8 = 0x80;
 const LENGTH_AT: usize = BLOCK - 8;
@@ -160,10 +185,17 @@ mod tests {
                 let message = |number: u32| (0..length).map(|place| (place + 13 * number) as u8).collect();
                 let messages: Vec<Vec<u8>> = (0..count).map(message).collect();
                 let expected: Vec<Hash> = messages.iter().map(|message| hash_prefixed(5, message)).collect();
-                let hashes = hash_each(&[5], messages.iter());
+                let hashes = hash_each([5], messages.iter());
                 assert_eq!(hashes, expected, "{count} messages of {length} bytes");
             }
         };
         [0, 54, 55, 118, 119, 176, 200].into_iter().for_each(check);
+    }
+
+    #[test]
+    fn nothing_of_a_message_stays_in_the_padding_of_a_later_one() {
+        let messages = (0..800).map(|number| vec![0xFF; (800 - number) / 4 + number % 3]);
+        let expected: Vec<Hash> = messages.clone().map(|message| Hash(Sha256::digest(message).into())).collect();
+        assert_eq!(hash_each([], messages), expected);
     }
 }

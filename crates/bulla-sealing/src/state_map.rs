@@ -74,7 +74,7 @@ pub fn state_value(state: &[u8]) -> Hash {
 
 /// The 32-byte keys under which states of these names stand in the map: `SHA-256(name)` each.
 pub fn state_keys<N: AsRef<[u8]>>(names: impl IntoIterator<Item = N>) -> Vec<Hash> {
-    hash_each(&[], names.into_iter())
+    hash_each([], names.into_iter())
 }
 
 /// What a [`StateMap`] is updated with: keys and values in the order of the keys, from the keys of states and the states
@@ -92,13 +92,17 @@ pub fn state_keys<N: AsRef<[u8]>>(names: impl IntoIterator<Item = N>) -> Vec<Has
 /// # Panics
 /// When there are not as many states as keys.
 pub fn state_changes<S: AsRef<[u8]>>(keys: &[Hash], states: impl IntoIterator<Item = S>) -> Vec<(Hash, Hash)> {
-    let values = hash_each(&[VALUE_PREFIX], states.into_iter());
+    let values = hash_each([VALUE_PREFIX], states.into_iter());
     assert_eq!(keys.len(), values.len(), "each state has a key");
     // Keys that begin alike are rare. So their first bytes are sorted, and then there is next to nothing left to do.
-    let mut order: Vec<(usize, usize)> = keys.iter().map(|key| first_bits(key, 64)).zip(0..).collect();
+    assert!(u32::try_from(keys.len()).is_ok(), "fewer than 2^32 keys");
+    let mut order: Vec<u64> =
+        keys.iter().zip(0..).map(|(key, place)| (first_bits(key, 32) as u64) << 32 | place).collect();
     order.sort_unstable();
-    let mut changes: Vec<(Hash, Hash)> = order.into_iter().map(|(_, place)| (keys[place], values[place])).collect();
-    changes.sort_unstable();
+    let places = order.into_iter().map(|first_and_place| first_and_place as u32 as usize);
+    let mut changes: Vec<(Hash, Hash)> = places.map(|place| (keys[place], values[place])).collect();
+    let alike = changes.chunk_by_mut(|(one, _), (other, _)| first_bits(one, 32) == first_bits(other, 32));
+    alike.for_each(<[_]>::sort_unstable);
     changes
 }
 
@@ -134,6 +138,12 @@ impl StateMap {
     pub fn replace(&mut self, changes: &[(Hash, Hash)]) {
         self.make_room(changes.len());
         self.change(changes, None);
+    }
+
+    /// The memory that it has taken, bytes.
+    pub fn memory_bytes(&self) -> usize {
+        let subtrees: usize = self.subtrees.iter().map(|depth| size_of_val(&depth[..])).sum();
+        subtrees + self.leaves.capacity() * size_of::<Kept>() + size_of_val(&self.buckets[..])
     }
 
     /// The value of a key.
@@ -207,7 +217,7 @@ impl StateMap {
                 }
             }
         }
-        buckets.dedup();
+        dedup(&mut buckets);
         buckets
     }
 
@@ -220,8 +230,15 @@ impl StateMap {
             let subtrees = &self.subtrees[depth];
             read ^= pairs.fold(0, |read, pair| read ^ subtrees[pair].hash.0[0] ^ subtrees[pair + 1].hash.0[31]);
         }
-        for (_, leaf) in buckets.iter().flat_map(|bucket| self.bucket(*bucket)) {
-            read ^= leaf.key.0[0] ^ leaf.value.0[31];
+        // The last leaf of each, then the one before it, and so on: where a bucket ends, no processor foresees.
+        let mut numbers: Vec<u32> = buckets.iter().map(|bucket| self.buckets[*bucket]).collect();
+        while !numbers.is_empty() {
+            retain(&mut numbers, |number| number != NOBODY);
+            for number in &mut numbers {
+                let Kept { leaf, earlier } = &self.leaves[*number as usize];
+                read ^= leaf.key.0[0] ^ leaf.value.0[31];
+                *number = *earlier;
+            }
         }
         black_box(read);
     }
@@ -231,9 +248,8 @@ impl StateMap {
         let (mut plan, mut leaves) = (Plan::new(buckets.len()), Vec::new());
         let planned = buckets.iter().map(|bucket| {
             leaves.clear();
-            leaves.extend(self.bucket(*bucket).map(|(_, leaf)| (leaf.key, plan.leaf(*leaf))));
-            leaves.sort_unstable_by_key(|(key, _)| *key);
-            plan_leaves(&mut plan, &leaves, self.depth())
+            self.bucket(*bucket).for_each(|(_, leaf)| leaves.push(leaf));
+            plan_leaves(&mut plan, &mut leaves, self.depth())
         });
         let planned: Vec<Planned> = planned.collect();
         let (done, depth) = (plan.carry_out(), self.depth());
@@ -249,7 +265,7 @@ impl StateMap {
     fn hash_above(&mut self, mut places: Vec<usize>, from: usize, to: usize, mut before: Option<&mut Before>) {
         for depth in (to..from).rev() {
             places.iter_mut().for_each(|place| *place /= 2);
-            places.dedup();
+            dedup(&mut places);
             let (above, below) = self.subtrees.split_at_mut(depth + 1);
             let halves = |place: usize| [&below[0][2 * place], &below[0][2 * place + 1]];
             let forks = places.iter().map(|place| halves(*place)).filter(|halves| only(*halves).is_none());
@@ -281,20 +297,47 @@ impl StateMap {
     }
 }
 
-/// The subtree at `depth` that has these leaves, which are in the order of their keys.
-fn plan_leaves(plan: &mut Plan, leaves: &[(Hash, Planned)], depth: usize) -> Planned {
+/// The subtree at `depth` that has these leaves.
+#[inline(always)]
+fn plan_leaves<'a>(plan: &mut Plan<'a>, leaves: &mut [&'a MapLeaf], depth: usize) -> Planned {
     match leaves {
         [] => Planned::EMPTY,
-        [(_, leaf)] => *leaf,
-        _ => {
-            let (left, right) = leaves.split_at(leaves.partition_point(|(key, _)| !bit(key, depth)));
-            let (left, right) = (plan_leaves(plan, left, depth + 1), plan_leaves(plan, right, depth + 1));
-            plan.above(left, right)
-        }
+        [leaf] => plan.leaf(leaf),
+        _ => plan_fork(plan, leaves, depth),
     }
 }
 
+/// The same for several leaves.
+fn plan_fork<'a>(plan: &mut Plan<'a>, leaves: &mut [&'a MapLeaf], depth: usize) -> Planned {
+    // Without a branch: nothing is harder to foresee than a bit of a hash.
+    let mut on_the_left = 0;
+    for at in 0..leaves.len() {
+        leaves.swap(on_the_left, at);
+        on_the_left += usize::from(!bit(&leaves[on_the_left].key, depth));
+    }
+    let (left, right) = leaves.split_at_mut(on_the_left);
+    let (left, right) = (plan_leaves(plan, left, depth + 1), plan_leaves(plan, right, depth + 1));
+    plan.above(left, right)
+}
+
+/// As [`Vec::retain`], without a branch that depends on what is kept.
+fn retain<T: Copy>(all: &mut Vec<T>, mut is_kept: impl FnMut(T) -> bool) {
+    let mut kept = 0;
+    for at in 0..all.len() {
+        all[kept] = all[at];
+        kept += usize::from(is_kept(all[at]));
+    }
+    all.truncate(kept);
+}
+
+/// As [`Vec::dedup`], likewise.
+fn dedup(places: &mut Vec<usize>) {
+    let mut last = usize::MAX;
+    retain(places, |place| std::mem::replace(&mut last, place) != place);
+}
+
 /// The number that a key begins with.
+#[inline]
 pub(crate) fn first_bits(key: &Hash, bits: usize) -> usize {
     let first = u64::from_be_bytes(*key.0.first_chunk().expect("8 of 32 bytes"));
     first.checked_shr(64 - bits as u32).unwrap_or(0) as usize

@@ -40,10 +40,10 @@ enum Head {
     Servers { height: u64, nodes: Vec<(String, [u8; 32])> },
 }
 
-/// What a [`Head`] begins with, as far as it takes to find the requests.
+/// What a [`Head`] begins with, as far as it takes to find the requests and to count the payloads.
 #[derive(Decode)]
 enum HeadStart {
-    Requests { _time_us: u64, batches: Vec<BatchHead> },
+    Requests { _time_us: u64, batches: Vec<BatchHead>, payloads: u64 },
     Close,
     Attest,
     Servers,
@@ -144,6 +144,11 @@ pub(crate) fn check_known(bytes: &Bytes) -> Result<(), WireError> {
     requests.map(Transfer::decode).try_for_each(|read| read.map(drop)).map_err(|error| WireError::new(WHAT, error))
 }
 
+/// Whether a payload comes with the command, or nobody can tell.
+pub(crate) fn may_have_payloads(Command(bytes): &Command) -> bool {
+    matches!(wire::decode_prefix(WHAT, bytes), Err(_) | Ok((HeadStart::Requests { payloads: 1.., .. }, _)))
+}
+
 fn read_batches(heads: &[BatchHead], payloads: Vec<ItemPayload>, requests: &[u8]) -> Result<Vec<Batch>, WireError> {
     let promised: u64 = heads.iter().map(|head| u64::from(head.items)).sum();
     if requests.len() as u64 != promised * Transfer::LEN as u64 {
@@ -222,5 +227,15 @@ mod tests {
             panic!("not the servers of height 8")
         };
         assert_eq!(read_back, nodes);
+    }
+
+    #[test]
+    fn only_a_command_that_is_known_to_have_no_payload_passes_for_one() {
+        let batch = |payload| Batch { atomic: false, items: vec![enroll(1, None), enroll(3, payload)] };
+        assert!(may_have_payloads(&requests(77, [batch(None), batch(Some(""))].iter())));
+        assert!(may_have_payloads(&Command(Bytes::from_static(b"of a later release"))));
+        for command in [requests(77, [batch(None), batch(None)].iter()), close(8, 99), servers(8, &[])] {
+            assert!(!may_have_payloads(&command));
+        }
     }
 }

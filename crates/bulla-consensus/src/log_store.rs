@@ -16,9 +16,10 @@ use futures::{Stream, TryStreamExt, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::command;
 use crate::planted::Bug;
 use crate::quarantine::QuarantineDoor;
-use crate::types::{Entry, LogId, TypeConfig, Vote};
+use crate::types::{Entry, LogId, Payload, TypeConfig, Vote};
 use crate::unwritten::Unwritten;
 use crate::wire::{self, WireLogId, WireVote};
 use crate::workers::{Worker, Workers};
@@ -97,6 +98,15 @@ impl LogTail {
 
 fn purge_to(log_id: LogId) -> LogOp {
     LogOp::PurgeTo { index: log_id.index, log_id: wire::encode(&WireLogId::from(&log_id)).to_vec() }
+}
+
+fn may_have_payloads(operation: &LogOp) -> bool {
+    let LogOp::Append { entry, .. } = operation else { return false };
+    match wire::decode_entry(entry.clone()).map(|entry| entry.payload) {
+        Ok(Payload::Blank | Payload::Membership(_)) => false,
+        Ok(Payload::Normal(command)) => command::may_have_payloads(&command),
+        Err(_) => true,
+    }
 }
 
 struct Shared {
@@ -305,7 +315,9 @@ impl Shared {
     fn write(&self, tasks: Vec<Task>) -> bool {
         let (operations, waiting): (Vec<LogOp>, Vec<Done>) =
             tasks.into_iter().map(|task| (task.operation, task.done)).unzip();
-        let written = self.store.raft_log().commit(&operations).map_err(|error| {
+        let commit =
+            if operations.iter().any(may_have_payloads) { RaftLog::commit } else { RaftLog::commit_without_payloads };
+        let written = commit(self.store.raft_log(), &operations).map_err(|error| {
             tracing::error!(%error, "the raft log cannot be written; this node must be restarted");
             error.to_string()
         });

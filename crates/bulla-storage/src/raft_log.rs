@@ -7,6 +7,7 @@
 //! Nothing is changed in its place. What is superfluous goes a segment at a time, or is left out when all of the log is
 //! written again.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::{Range, RangeInclusive};
 use std::sync::{Mutex, RwLock, RwLockReadGuard};
@@ -42,6 +43,8 @@ struct Writer {
     end: u64,
     /// What is on the disk then is anybody's guess.
     has_failed: bool,
+    /// Segments that this process began, and into which it wrote no payload.
+    without_payloads: BTreeSet<u64>,
 }
 
 impl RaftLog {
@@ -64,7 +67,8 @@ impl RaftLog {
             file.cut_to(end)?;
             file.sync()?;
         }
-        let mut writer = Writer { oldest: all[0], segment, file, end, has_failed: false };
+        let mut writer =
+            Writer { oldest: all[0], segment, file, end, has_failed: false, without_payloads: BTreeSet::new() };
         let log =
             Self { segments, contents: RwLock::new(contents), options: options.clone(), writer: Mutex::new(None) };
         log.remove_before(&mut writer, oldest)?;
@@ -112,6 +116,19 @@ impl RaftLog {
     /// When an appended entry does not follow the last one: a hole in the log would be a bug of the caller. When the log was
     /// opened to be looked at.
     pub fn commit(&self, ops: &[LogOp]) -> Result<(), StorageError> {
+        self.commit_frame(ops, true)
+    }
+
+    /// The same for who knows that there is no payload in them. A segment of nothing else holds nothing that could ever be
+    /// erased, and is removed without being overwritten.
+    ///
+    /// # Errors
+    /// As [`RaftLog::commit`], which also says when it panics.
+    pub fn commit_without_payloads(&self, ops: &[LogOp]) -> Result<(), StorageError> {
+        self.commit_frame(ops, false)
+    }
+
+    fn commit_frame(&self, ops: &[LogOp], may_have_payloads: bool) -> Result<(), StorageError> {
         let items: Vec<Item<'_>> = ops.iter().map(LogOp::item).collect();
         if let Err(hole) = items.iter().try_fold(self.contents().live(), live_after) {
             panic!("{hole}");
@@ -121,6 +138,9 @@ impl RaftLog {
                 self.begin_next(writer)?;
             }
             let (segment, at) = (writer.segment, writer.end);
+            if may_have_payloads {
+                writer.without_payloads.remove(&segment);
+            }
             let frame = Bytes::from(encode(segment, at, &items));
             writer.file.write_at(at, &frame)?;
             writer.file.sync()?;
@@ -191,8 +211,8 @@ impl RaftLog {
         }
     }
 
-    /// Writes all of the log once more, as it is, and overwrites every byte of what it was written to before: also of what is no
-    /// longer part of it.
+    /// Writes all of the log once more, as it is, and overwrites every payload in what it was written to before: also those that
+    /// are no longer part of it.
     ///
     /// # Errors
     /// As [`RaftLog::commit`], and [`StorageError::Corrupt`] when an entry does not check.
@@ -222,18 +242,22 @@ impl RaftLog {
         };
         let begin = Begin { oldest, bytes_before: writer.end };
         let end = self.segments.write(next, begin, self.fields().into_iter().map(Ok))?;
+        writer.without_payloads.insert(next);
         self.go_on(writer, next, end, oldest)
     }
 
     fn go_on(&self, writer: &mut Writer, segment: u64, end: u64, oldest: u64) -> Result<(), StorageError> {
         let file = self.segments.path(segment).open(Access::Write)?;
-        *writer = Writer { oldest: writer.oldest, segment, file, end, has_failed: false };
+        (writer.segment, writer.file, writer.end, writer.has_failed) = (segment, file, end, false);
         self.remove_before(writer, oldest)
     }
 
     /// Payloads in there may be erased some day: they are overwritten.
     fn remove_before(&self, writer: &mut Writer, oldest: u64) -> Result<(), StorageError> {
-        (writer.oldest..oldest).try_for_each(|segment| destroy(&self.segments.path(segment)))?;
+        (writer.oldest..oldest).try_for_each(|segment| match writer.without_payloads.remove(&segment) {
+            true => self.segments.path(segment).remove(),
+            false => destroy(&self.segments.path(segment)),
+        })?;
         writer.oldest = oldest;
         Ok(())
     }

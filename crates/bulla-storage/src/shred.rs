@@ -72,8 +72,9 @@ pub(crate) fn destroy(path: &DiskPath) -> Result<(), StorageError> {
     }
     let file = path.open(Access::Write)?;
     let bytes = file.bytes()?;
-    for at in (0..bytes).step_by(FILLER.len()) {
-        file.write_at(at, &FILLER[..FILLER.len().min((bytes - at) as usize)])?;
+    let zeros = vec![0; bytes.min(PIECE_BYTES as u64) as usize];
+    for at in (0..bytes).step_by(PIECE_BYTES) {
+        file.write_at(at, &zeros[..zeros.len().min((bytes - at) as usize)])?;
     }
     file.sync()?;
     path.remove()

@@ -154,6 +154,28 @@ fn a_file_that_is_missing_or_lost_its_end_is_noticed_unless_it_is_the_last() {
     }
 }
 
+#[test]
+fn a_file_is_overwritten_before_it_goes_unless_it_is_known_to_hold_no_payload() {
+    let mut node = Node::new(1);
+    for index in 0..10 {
+        let log = node.store().raft_log();
+        let half = [LogOp::Append { index, entry: vec![7; 2 << 20].into() }];
+        if index == 6 { log.commit(&half) } else { log.commit_without_payloads(&half) }.unwrap();
+        if index == 2 {
+            node.reopen();
+        }
+    }
+    // What is open can be read when it has no name any more.
+    let open: Vec<_> = files(&node).iter().map(|name| fs::File::open(node.file(name)).unwrap()).collect();
+    node.store().raft_log().write_again().unwrap();
+    let is_overwritten = |mut file: &fs::File| {
+        let mut bytes = Vec::new();
+        std::io::copy(&mut file, &mut bytes).unwrap();
+        !bytes.contains(&7)
+    };
+    assert_eq!(open.iter().map(is_overwritten).collect::<Vec<_>>(), [true, true, false, true, false]);
+}
+
 fn bytes_of_log(node: &Node) -> u64 {
     files(node).iter().map(|file| node.file(file).metadata().unwrap().len()).sum()
 }

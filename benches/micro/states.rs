@@ -9,12 +9,11 @@ use super::cpu::{RUNS, elapsed_ns, spread};
 const CHANGES: u64 = 65_535;
 
 pub fn measure(assets: u64) {
-    let resident = resident_bytes();
     let mut map = StateMap::new();
     for first in (0..assets).step_by(CHANGES as usize) {
         map.update(&changes(first..assets.min(first + CHANGES), 0, assets));
     }
-    let bytes = (resident_bytes() - resident) / assets as f64;
+    let bytes = map.memory_bytes() as f64 / assets as f64;
     println!("state map of {assets} assets:   {bytes:.0} bytes an asset");
     let (mut keys, mut alone, mut kept) = (Vec::new(), Vec::new(), Vec::new());
     for run in 0..RUNS as u64 {
@@ -45,11 +44,5 @@ fn changes(numbers: std::ops::Range<u64>, seq: u64, assets: u64) -> Vec<(Hash, H
         State::Unique(UniqueState { asset_id, holder: party, owner: party, retired: false, seq, last_leaf: number })
     });
     let states: Vec<State> = states.collect();
-    state_changes(&state_keys(states.iter().map(State::name)), states.iter().map(State::encode))
-}
-
-fn resident_bytes() -> f64 {
-    let statm = std::fs::read_to_string("/proc/self/statm").expect("Linux tells how much memory is resident");
-    let pages = statm.split(' ').nth(1).and_then(|pages| pages.parse::<f64>().ok());
-    4_096.0 * pages.expect("resident pages come second")
+    state_changes(&state_keys(states.iter().map(State::name)), states.iter().map(State::bytes))
 }

@@ -65,6 +65,7 @@ impl CompactAnswer {
     pub const LEN: usize = 32;
 
     /// The 32 bytes.
+    #[inline]
     pub fn encode(&self) -> [u8; CompactAnswer::LEN] {
         let mut bytes = [0; CompactAnswer::LEN];
         match *self {

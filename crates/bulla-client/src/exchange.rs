@@ -260,7 +260,8 @@ impl Exchange {
 impl Answer {
     /// The body as JSON.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, ClientError> {
-        serde_json::from_slice(&self.body).map_err(|error| self.unintelligible(&error.to_string()))
+        let text = str::from_utf8(&self.body).map_err(|error| self.unintelligible(&error.to_string()))?;
+        serde_json::from_str(text).map_err(|error| self.unintelligible(&error.to_string()))
     }
 
     /// The body as text.

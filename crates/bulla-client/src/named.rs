@@ -86,14 +86,16 @@ impl fmt::Display for Named {
 
 impl Serialize for Named {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
+        match self {
+            Named::Id(id) => serializer.serialize_str(id.hyphenated().encode_lower(&mut Uuid::encode_buffer())),
+            Named::Name(name) => serializer.serialize_str(name),
+        }
     }
 }
 
 impl<'de> Deserialize<'de> for Named {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Named, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        Ok(Named::from(text))
+        crate::text::parsed(deserializer, |text| Ok::<_, std::convert::Infallible>(Named::from(text)))
     }
 }
 

@@ -96,8 +96,7 @@ impl Serialize for Quantity {
 
 impl<'de> Deserialize<'de> for Quantity {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Quantity, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        Quantity::parse(&text).map_err(serde::de::Error::custom)
+        crate::text::parsed(deserializer, Quantity::parse)
     }
 }
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use bulla_ledger::{DecodeError, Facts, Outcome, Place, Record, decide, leaf_kind};
+use bulla_ledger::{DecodeError, Judge, Outcome, Place, Record, leaf_kind};
 use bulla_sealing::{
     Checkpoint, ConfigLeaf, Frontier, Hash, Header, KIND_CONFIG, KIND_HEADER, Policy, RecoveredFrom, Run, StateMap,
     ledger_origin, table_id,
 };
 
-use crate::replay_rows::{About, Found, Rows};
+use crate::replay_rows::Rows;
 
 /// The first leaf that is not what must stand there.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -95,7 +95,7 @@ impl Replay {
             }
             _ => {
                 let record = Record::decode(leaf).map_err(|error| self.no_record(leaf, error))?;
-                self.records(&[record])?;
+                self.record(&record, &mut Judge::default())?;
             }
         }
         self.log.push(hash);
@@ -121,7 +121,7 @@ impl Replay {
             self.configuration(config)?;
             leaves = others;
         }
-        let mut decoded = Vec::with_capacity(TOGETHER);
+        let (mut decoded, mut judge) = (Vec::with_capacity(TOGETHER), Judge::default());
         for leaves in leaves.chunks(TOGETHER) {
             decoded.clear();
             let mut undecoded = None;
@@ -134,10 +134,8 @@ impl Replay {
                     }
                 }
             }
-            // What a record is about must be there before it: those after it are not to be known yet.
-            for records in decoded.split_inclusive(|record| record.transfer.subject().is_some()) {
-                self.records(records)?;
-            }
+            self.rows.fetch(&decoded);
+            decoded.iter().try_for_each(|record| self.record(record, &mut judge))?;
             if let Some((leaf, error)) = undecoded {
                 return Err(self.no_record(leaf, error));
             }
@@ -231,24 +229,18 @@ impl Replay {
         Ok(())
     }
 
-    /// Applies the rules to the next records. If one of them is about another record, it is the last one.
-    fn records(&mut self, records: &[Record]) -> Result<(), BrokenLeaf> {
-        let found = self.rows.look_up(records);
-        records.iter().zip(&found).try_for_each(|(record, found)| self.record(record, found))
-    }
-
-    fn record(&mut self, record: &Record, found: &Found) -> Result<(), BrokenLeaf> {
+    fn record(&mut self, record: &Record, judge: &mut Judge) -> Result<(), BrokenLeaf> {
         if record.time_us < self.last_time_us {
             return Err(self.wrong("the record is earlier than the one before it"));
         }
         let transfer = &record.transfer;
-        if !found.is_fresh {
+        if !self.rows.spent.add(transfer.record_id) {
             return Err(self.wrong(format!("record id {} is used a second time", transfer.record_id)));
         }
-        let Ok(facts) = Facts::gather(transfer, None, &About { rows: &self.rows, transfer, found });
         let place = Place { leaf_index: self.next, time_us: record.time_us };
-        match decide(transfer, &facts, place) {
-            Outcome::Accepted(effects) if effects.record == *record => self.rows.apply(&effects, found),
+        let Ok(outcome) = judge.judge(transfer, None, &self.rows, place);
+        match outcome {
+            Outcome::Accepted(effects) if effects.record == *record => self.rows.apply(effects),
             Outcome::Accepted(_) => return Err(self.wrong("the record is not what the rules make of its request")),
             Outcome::Rejected(rejection) => {
                 return Err(self.wrong(format!("the record should have been refused: {rejection}")));
@@ -266,7 +258,7 @@ impl Replay {
         let ledger_id = self.policy.ledger_id();
         let with_states = self.next + 1 >= self.states_from;
         if with_states {
-            self.states.replace(&self.rows.changed_states(self.next));
+            self.states.replace(&self.rows.changed_states());
         }
         let fields = [
             ("ledger_id", header.ledger_id == ledger_id),

@@ -60,7 +60,7 @@ impl FromStr for Time {
         if text.bytes().filter(u8::is_ascii_digit).skip(12).take(2).eq(*b"60") {
             return Err(TimeError::SecondSixty);
         }
-        if timestamp.as_nanosecond() % 1_000 != 0 {
+        if timestamp.subsec_nanosecond() % 1_000 != 0 {
             return Err(TimeError::TooPrecise);
         }
         let micros = timestamp.as_microsecond();
@@ -76,8 +76,7 @@ impl Serialize for Time {
 
 impl<'de> Deserialize<'de> for Time {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Time, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        text.parse().map_err(serde::de::Error::custom)
+        crate::text::parsed(deserializer, str::parse)
     }
 }
 

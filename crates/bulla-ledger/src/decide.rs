@@ -1,6 +1,8 @@
 //! Whether a request may happen, and what follows: facts in, outcome out.
 
-use crate::{Asset, Class, Facts, Field, Party, Position, Prior, Record, Rejection, Transfer, check_form, rules};
+use crate::{
+    Asset, Class, Facts, Field, Party, Payload, Position, Prior, Record, Rejection, Source, Transfer, check_form, rules,
+};
 
 /// How far the world may be ahead of the ledger's clock, in microseconds.
 pub const EVENT_TIME_AHEAD_US_MAX: u64 = 300_000_000;
@@ -68,18 +70,60 @@ pub struct Effects {
 /// When `facts` contradict themselves: they were gathered for another request, or the rows they
 /// were gathered from are not a ledger's.
 pub fn decide(transfer: &Transfer, facts: &Facts, place: Place) -> Outcome {
+    let mut outcome = Outcome::Accepted(Effects::unlinked(transfer, place));
+    settle(transfer, facts, place, &mut outcome);
+    outcome
+}
+
+/// Judges one request after another: [`Facts::gather`] and [`decide`] in memory that stays where it is. Facts and outcome have
+/// 500 bytes each, and to hand those on takes longer than the rules do.
+#[derive(Debug)]
+pub struct Judge {
+    facts: Facts,
+    outcome: Outcome,
+}
+
+impl Judge {
+    /// What [`decide`] says of the facts that `source` has.
+    ///
+    /// # Errors
+    /// The source's own.
+    ///
+    /// # Panics
+    /// As [`decide`].
+    #[inline]
+    pub fn judge<S: Source>(
+        &mut self,
+        transfer: &Transfer,
+        payload: Option<&Payload>,
+        source: &S,
+        place: Place,
+    ) -> Result<&Outcome, S::Error> {
+        self.facts.look_up(transfer, payload, source)?;
+        self.outcome = Outcome::Accepted(Effects::unlinked(transfer, place));
+        settle(transfer, &self.facts, place, &mut self.outcome);
+        Ok(&self.outcome)
+    }
+}
+
+impl Default for Judge {
+    fn default() -> Judge {
+        Judge { facts: Facts::none(), outcome: Outcome::Rejected(Rejection::NilRecordId) }
+    }
+}
+
+/// Makes of an acceptance without any effects yet what the rules say.
+fn settle(transfer: &Transfer, facts: &Facts, place: Place, outcome: &mut Outcome) {
     if let Err(rejection) = check_form(transfer).and(facts.payload) {
-        return Outcome::Rejected(rejection);
-    }
-    if let Some(prior) = &facts.prior {
-        return repeat(transfer, prior, facts.same_payload);
-    }
-    if transfer.event_time_us > place.time_us.saturating_add(EVENT_TIME_AHEAD_US_MAX) {
-        return Outcome::Rejected(Rejection::EventTimeInFuture);
-    }
-    match rules::apply(transfer, facts, place) {
-        Ok(effects) => Outcome::Accepted(effects),
-        Err(rejection) => Outcome::Rejected(rejection),
+        *outcome = Outcome::Rejected(rejection);
+    } else if let Some(prior) = &facts.prior {
+        *outcome = repeat(transfer, prior, facts.same_payload);
+    } else if transfer.event_time_us > place.time_us.saturating_add(EVENT_TIME_AHEAD_US_MAX) {
+        *outcome = Outcome::Rejected(Rejection::EventTimeInFuture);
+    } else if let Outcome::Accepted(effects) = outcome
+        && let Err(rejection) = rules::apply(transfer, facts, place, effects)
+    {
+        *outcome = Outcome::Rejected(rejection);
     }
 }
 

@@ -63,6 +63,7 @@ pub struct Subject {
 
 impl Subject {
     /// What a record itself says; nothing has become of it yet.
+    #[inline]
     pub fn of(record: &Record) -> Self {
         let transfer = &record.transfer;
         Self {
@@ -100,9 +101,15 @@ impl Facts {
     /// # Errors
     /// The source's own.
     pub fn gather<S: Source>(transfer: &Transfer, payload: Option<&Payload>, source: &S) -> Result<Self, S::Error> {
-        let mut facts = Self {
-            payload: check_payload(transfer, payload),
-            prior: source.prior(transfer.record_id)?,
+        let mut facts = Self::none();
+        facts.look_up(transfer, payload, source).map(|()| facts)
+    }
+
+    #[inline]
+    pub(crate) fn none() -> Self {
+        Self {
+            payload: Ok(()),
+            prior: None,
             same_payload: false,
             class: None,
             asset: None,
@@ -111,47 +118,59 @@ impl Facts {
             from_position: None,
             to_position: None,
             subject: None,
-        };
-        if let Some(prior) = &facts.prior {
-            facts.same_payload = same_payload(transfer, payload, prior);
-            return Ok(facts);
+        }
+    }
+
+    /// As [`Facts::gather`], in the place of these.
+    #[inline]
+    pub(crate) fn look_up<S: Source>(
+        &mut self,
+        transfer: &Transfer,
+        payload: Option<&Payload>,
+        source: &S,
+    ) -> Result<(), S::Error> {
+        *self = Self::none();
+        self.payload = check_payload(transfer, payload);
+        if let Some(prior) = source.prior(transfer.record_id)? {
+            (self.same_payload, self.prior) = (same_payload(transfer, payload, &prior), Some(prior));
+            return Ok(());
         }
         let is_known = |party_id: PartyId| match party_id {
             PartyId::NIL => Ok(false),
             party_id => source.party(party_id).map(|party| party.is_some()),
         };
         match transfer.act {
-            Act::Enroll => facts.to_is_known = is_known(transfer.to)?,
-            Act::Define => facts.class = class_named(transfer, source)?,
+            Act::Enroll => self.to_is_known = is_known(transfer.to)?,
+            Act::Define => self.class = class_named(transfer, source)?,
             Act::Incident | Act::Erase => {
-                facts.subject = transfer.subject().map_or(Ok(None), |subject| source.subject(subject))?;
+                self.subject = transfer.subject().map_or(Ok(None), |subject| source.subject(subject))?;
             }
             Act::Register => {
-                facts.to_is_known = is_known(transfer.to)?;
-                facts.class = class_named(transfer, source)?;
-                facts.asset = source.asset(transfer.asset_id)?;
+                self.to_is_known = is_known(transfer.to)?;
+                self.class = class_named(transfer, source)?;
+                self.asset = source.asset(transfer.asset_id)?;
             }
             Act::Issue | Act::Transfer | Act::Retire | Act::Redeem | Act::Amend => {
-                facts.asset = source.asset(transfer.asset_id)?;
-                let position = |party_id: Option<PartyId>| match party_id {
-                    Some(party_id) => source.position(transfer.asset_id, party_id),
-                    None => Ok(None),
-                };
+                self.asset = source.asset(transfer.asset_id)?;
                 let [from, to] = transfer.positions_touched();
-                facts.from_position = position(from)?;
-                facts.to_position = position(to)?;
+                if let Some(from) = from {
+                    self.from_position = source.position(transfer.asset_id, from)?;
+                }
+                if let Some(to) = to {
+                    self.to_position = source.position(transfer.asset_id, to)?;
+                }
                 // Nobody has anything who was not enrolled, so whoever has it need not be looked up.
                 let has = |party_id: PartyId, position: &Option<Position>| {
                     let is_theirs = |asset: &Asset| [asset.holder, asset.owner].contains(&party_id);
-                    !party_id.is_nil() && (position.is_some() || facts.asset.as_ref().is_some_and(is_theirs))
+                    !party_id.is_nil() && (position.is_some() || self.asset.as_ref().is_some_and(is_theirs))
                 };
-                let from_has = has(transfer.from, &facts.from_position);
-                let to_has = has(transfer.to, &facts.to_position);
-                facts.from_is_known = from_has || is_known(transfer.from)?;
-                facts.to_is_known = to_has || is_known(transfer.to)?;
+                let from_has = has(transfer.from, &self.from_position);
+                let to_has = has(transfer.to, &self.to_position);
+                self.from_is_known = from_has || is_known(transfer.from)?;
+                self.to_is_known = to_has || is_known(transfer.to)?;
             }
         }
-        Ok(facts)
+        Ok(())
     }
 }
 

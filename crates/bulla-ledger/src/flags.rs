@@ -17,6 +17,7 @@ pub(crate) struct Flags {
 }
 
 impl Flags {
+    #[inline]
     pub(crate) fn decode(flags: u8, payload_commit: [u8; 32]) -> Result<Self, DecodeError> {
         known(flags)?;
         let committed = flags & PAYLOAD_COMMIT != 0;
@@ -33,11 +34,13 @@ impl Flags {
 }
 
 /// Whether this release knows what the flag byte says.
+#[inline]
 pub(crate) fn known(flags: u8) -> Result<(), DecodeError> {
     if flags & !KNOWN == 0 { Ok(()) } else { Err(DecodeError::UnknownFlags(flags)) }
 }
 
 /// The flag byte of a request and of its record.
+#[inline]
 pub(crate) fn encode(transfer: &Transfer) -> u8 {
     let bit = |set: bool, bit: u8| if set { bit } else { 0 };
     bit(transfer.payload_commit.is_some(), PAYLOAD_COMMIT)

@@ -20,6 +20,7 @@ pub const SCALE_MAX: u8 = 38;
 /// );
 /// assert_eq!(check_form(&to_herself), Err(Rejection::SameParty));
 /// ```
+#[inline]
 pub fn check_form(transfer: &Transfer) -> Result<(), Rejection> {
     check_ids(transfer)?;
     check_flags(transfer)?;
@@ -32,6 +33,7 @@ pub fn check_form(transfer: &Transfer) -> Result<(), Rejection> {
 
 /// Whether the payload that came along, if any, is the one that the request commits to. Without
 /// one, a commitment may stand alone: the client keeps what was said.
+#[inline]
 pub fn check_payload(transfer: &Transfer, payload: Option<&Payload>) -> Result<(), Rejection> {
     let Some(payload) = payload else {
         return Ok(());
@@ -59,6 +61,7 @@ enum Holds {
 }
 
 /// What `asset_id`, `from` and `to` hold.
+#[inline]
 fn ids_held(transfer: &Transfer) -> [Holds; 3] {
     let from = Holds::Party(Side::From);
     let to = Holds::Party(Side::To);
@@ -76,6 +79,7 @@ fn ids_held(transfer: &Transfer) -> [Holds; 3] {
 }
 
 /// Ids that must be there are there, and fields that mean nothing here are nil.
+#[inline]
 fn check_ids(transfer: &Transfer) -> Result<(), Rejection> {
     // An incident without another one opens.
     let about_nothing = transfer.act == Act::Erase && transfer.subject().is_none();
@@ -107,6 +111,7 @@ fn check_ids(transfer: &Transfer) -> Result<(), Rejection> {
 
 /// The flags fit the act: only transfers move, only quantities are issued and redeemed, and units
 /// have no owner apart from their holder.
+#[inline]
 fn check_flags(transfer: &Transfer) -> Result<(), Rejection> {
     let &Transfer { act, quantity_asset, moves_title, moves_custody, .. } = transfer;
     let moves = moves_title || moves_custody;
@@ -130,6 +135,7 @@ fn check_flags(transfer: &Transfer) -> Result<(), Rejection> {
 
 /// A unique asset always counts 1; units that move are counted; a class tells its scale; all else
 /// has no quantity.
+#[inline]
 fn check_quantity(transfer: &Transfer) -> Result<(), Rejection> {
     let &Transfer { act, quantity_asset, quantity, .. } = transfer;
     let (holds, rejection) = match act {

@@ -1,6 +1,8 @@
 //! Who and what a record speaks of: four kinds of UUID that cannot be mistaken for each other.
 
+use std::cmp::Ordering;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::str::FromStr;
 
 use uuid::Uuid;
@@ -17,7 +19,7 @@ pub struct ParseIdError(#[source] uuid::Error);
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
         pub struct $name(pub Uuid);
 
         impl $name {
@@ -35,8 +37,31 @@ macro_rules! id {
             }
 
             /// Whether this is [`Self::NIL`].
+            #[inline]
             pub const fn is_nil(&self) -> bool {
                 self.0.is_nil()
+            }
+        }
+
+        /// The order of the bytes, told by two instructions.
+        impl Ord for $name {
+            #[inline]
+            fn cmp(&self, other: &Self) -> Ordering {
+                self.0.as_u128().cmp(&other.0.as_u128())
+            }
+        }
+
+        impl PartialOrd for $name {
+            #[inline]
+            fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+                Some(self.cmp(other))
+            }
+        }
+
+        impl Hash for $name {
+            #[inline]
+            fn hash<H: Hasher>(&self, state: &mut H) {
+                state.write_u128(self.0.as_u128());
             }
         }
 

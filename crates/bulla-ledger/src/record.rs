@@ -63,6 +63,7 @@ impl Record {
     pub const LEN: usize = 176;
 
     /// The leaf's 176 bytes.
+    #[inline]
     pub fn encode(&self) -> [u8; Self::LEN] {
         let transfer = &self.transfer;
         let mut leaf = [0; Self::LEN];
@@ -91,6 +92,7 @@ impl Record {
     /// # Errors
     /// One that [`DecodeError::cannot_verify`] when the leaf has a magic, version, kind or flag that is
     /// not a record's as this release knows it, whatever its length; any other when it is invalid.
+    #[inline(always)]
     pub fn decode(leaf: &[u8]) -> Result<Self, DecodeError> {
         let prefix = known_prefix(leaf)?;
         let [kind, flags] = at(prefix, KIND);
@@ -123,16 +125,19 @@ impl Record {
     }
 
     /// The record whose payload this one erases.
+    #[inline]
     pub fn erases(&self) -> Option<u64> {
         (self.transfer.act == Act::Erase).then_some(self.ref_leaf)
     }
 
     /// Whether this opens an incident.
+    #[inline]
     pub fn opens_incident(&self) -> bool {
         self.transfer.act == Act::Incident && self.ref_leaf == NO_LEAF
     }
 
     /// The record of the incident that this one closes.
+    #[inline]
     pub fn closes_incident(&self) -> Option<u64> {
         (self.transfer.act == Act::Incident && self.ref_leaf != NO_LEAF).then_some(self.ref_leaf)
     }
@@ -164,6 +169,7 @@ pub fn leaf_kind(leaf: &[u8]) -> Result<u8, DecodeError> {
 }
 
 /// What every leaf of this version begins with.
+#[inline]
 fn known_prefix(leaf: &[u8]) -> Result<&[u8; LEAF_INDEX], DecodeError> {
     let Some(prefix) = leaf.first_chunk::<LEAF_INDEX>() else {
         return Err(DecodeError::WrongLength { expected: Record::LEN, actual: leaf.len() });

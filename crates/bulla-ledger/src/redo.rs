@@ -22,6 +22,7 @@ impl Asset {
     }
 
     /// The row that a registration makes. The receiver becomes owner and holder.
+    #[inline]
     pub(crate) fn registered(transfer: &Transfer, leaf_index: u64) -> Option<Asset> {
         (transfer.act == Act::Register).then_some(Asset {
             asset_id: transfer.asset_id,
@@ -37,6 +38,7 @@ impl Asset {
     }
 
     /// A unique asset after one more act.
+    #[inline]
     pub(crate) fn changed(&self, transfer: &Transfer, leaf_index: u64) -> Asset {
         Asset {
             owner: if transfer.moves_title { transfer.to } else { self.owner },
@@ -68,6 +70,7 @@ impl Position {
     }
 
     /// A position after one more act, which left so many units in it.
+    #[inline]
     pub(crate) fn touched(
         before: Option<&Position>,
         transfer: &Transfer,
@@ -81,6 +84,7 @@ impl Position {
 }
 
 /// The units in the `from` and in the `to` position after an act; `None` where there are too few, or too many to count.
+#[inline]
 pub(crate) fn available_after(transfer: &Transfer, [from, to]: [u128; 2]) -> [Option<u128>; 2] {
     let quantity = transfer.quantity;
     match transfer.act {

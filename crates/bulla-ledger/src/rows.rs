@@ -67,6 +67,7 @@ pub struct Class {
 
 impl Asset {
     /// Whether a party owns or holds it now. Nobody does what is counted in units, or retired.
+    #[inline]
     pub fn is_with(&self, party_id: PartyId) -> bool {
         !self.quantity_asset && !self.retired && [self.owner, self.holder].contains(&party_id)
     }
@@ -77,6 +78,7 @@ impl Asset {
     pub const LEN: usize = 96;
 
     /// The row's bytes.
+    #[inline]
     pub fn encode(&self) -> [u8; Self::LEN] {
         let mut bytes = [0; Self::LEN];
         put(&mut bytes, 0, self.asset_id.as_bytes());
@@ -122,6 +124,7 @@ impl Position {
     pub const LEN: usize = 64;
 
     /// The row's bytes.
+    #[inline]
     pub fn encode(&self) -> [u8; Self::LEN] {
         let mut bytes = [0; Self::LEN];
         put(&mut bytes, 0, self.asset_id.as_bytes());
@@ -153,6 +156,7 @@ impl Party {
     pub const LEN: usize = 24;
 
     /// The row's bytes.
+    #[inline]
     pub fn encode(&self) -> [u8; Self::LEN] {
         let mut bytes = [0; Self::LEN];
         put(&mut bytes, 0, self.party_id.as_bytes());
@@ -176,6 +180,7 @@ impl Class {
     pub const LEN: usize = 32;
 
     /// The row's bytes.
+    #[inline]
     pub fn encode(&self) -> [u8; Self::LEN] {
         let mut bytes = [0; Self::LEN];
         put(&mut bytes, 0, self.class_id.as_bytes());

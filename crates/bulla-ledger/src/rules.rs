@@ -6,31 +6,32 @@ use crate::{
 };
 
 /// What a well-formed request that was never seen before does. Reasons to refuse it are found in
-/// order of precedence.
-pub(crate) fn apply(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, Rejection> {
-    let effects = match transfer.act {
-        Act::Enroll => enroll(transfer, facts, place)?,
-        Act::Define => define(transfer, facts, place)?,
-        Act::Incident => incident(transfer, facts, place)?,
-        Act::Erase => erase(transfer, facts, place)?,
-        Act::Register if transfer.quantity_asset => register_quantity(transfer, facts, place)?,
-        Act::Register => register(transfer, facts, place)?,
-        _ if transfer.quantity_asset => change_quantity(transfer, facts, place)?,
-        _ => change_unique(transfer, facts, place)?,
-    };
+/// order of precedence. `effects` are [`Effects::unlinked`] at first, and are filled in where they are.
+pub(crate) fn apply(transfer: &Transfer, facts: &Facts, place: Place, effects: &mut Effects) -> Result<(), Rejection> {
+    match transfer.act {
+        Act::Enroll => enroll(transfer, facts, place, effects)?,
+        Act::Define => define(transfer, facts, place, effects)?,
+        Act::Incident => incident(transfer, facts, effects)?,
+        Act::Erase => erase(facts, effects)?,
+        Act::Register if transfer.quantity_asset => register_quantity(transfer, facts, place, effects)?,
+        Act::Register => register(transfer, facts, place, effects)?,
+        _ if transfer.quantity_asset => change_quantity(transfer, facts, place, effects)?,
+        _ => change_unique(transfer, facts, place, effects)?,
+    }
     assert_linked(&effects.record);
-    Ok(effects)
+    Ok(())
 }
 
-fn enroll(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, Rejection> {
+fn enroll(transfer: &Transfer, facts: &Facts, place: Place, effects: &mut Effects) -> Result<(), Rejection> {
     if facts.to_is_known {
         return Err(Rejection::PartyExists);
     }
     let party = Party { party_id: transfer.to, leaf_index: place.leaf_index };
-    Ok(Effects { party: Some(party), ..Effects::of(unlinked(transfer, place)) })
+    effects.party = Some(party);
+    Ok(())
 }
 
-fn define(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, Rejection> {
+fn define(transfer: &Transfer, facts: &Facts, place: Place, effects: &mut Effects) -> Result<(), Rejection> {
     if facts.class.is_some() {
         return Err(Rejection::ClassExists);
     }
@@ -40,13 +41,14 @@ fn define(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, R
         scale: u8::try_from(transfer.quantity).expect("a well-formed scale is at most 38"),
         leaf_index: place.leaf_index,
     };
-    Ok(Effects { class: Some(class), ..Effects::of(unlinked(transfer, place)) })
+    effects.class = Some(class);
+    Ok(())
 }
 
 /// Opens an incident, or closes the one that it names.
-fn incident(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, Rejection> {
+fn incident(transfer: &Transfer, facts: &Facts, effects: &mut Effects) -> Result<(), Rejection> {
     if transfer.subject().is_none() {
-        return Ok(Effects::of(unlinked(transfer, place)));
+        return Ok(());
     }
     let opened = facts.subject.ok_or(Rejection::UnknownRecord)?;
     if !opened.opens_incident {
@@ -55,12 +57,13 @@ fn incident(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects,
     if opened.closed {
         return Err(Rejection::IncidentClosed);
     }
-    Ok(Effects::of(Record { ref_leaf: opened.leaf_index, ..unlinked(transfer, place) }))
+    effects.record.ref_leaf = opened.leaf_index;
+    Ok(())
 }
 
 /// Says that the payload of another record is no more. Whether that payload was ever sent to the ledger does not
 /// matter: only that the record commits to one, which every reader of the leaves can see.
-fn erase(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, Rejection> {
+fn erase(facts: &Facts, effects: &mut Effects) -> Result<(), Rejection> {
     let target = facts.subject.ok_or(Rejection::UnknownRecord)?;
     if !target.has_payload {
         return Err(Rejection::NothingToErase);
@@ -72,24 +75,27 @@ fn erase(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, Re
     if target.opens_incident {
         return Err(Rejection::IncidentKept);
     }
-    Ok(Effects::of(Record { ref_leaf: target.leaf_index, ..unlinked(transfer, place) }))
+    effects.record.ref_leaf = target.leaf_index;
+    Ok(())
 }
 
 /// The receiver becomes owner and holder.
-fn register(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, Rejection> {
+fn register(transfer: &Transfer, facts: &Facts, place: Place, effects: &mut Effects) -> Result<(), Rejection> {
     let class = class_of_new_asset(transfer, facts)?;
-    let record = Record { ref_leaf: class.leaf_index, ..unlinked(transfer, place) };
+    effects.record.ref_leaf = class.leaf_index;
     let asset = new_asset(transfer, place);
     assert_one_owner_one_holder(&asset);
-    Ok(Effects { asset: Some(asset), ..Effects::of(record) })
+    effects.asset = Some(asset);
+    Ok(())
 }
 
 /// Nobody has any yet: the position of nobody begins, and counts zero units outstanding.
-fn register_quantity(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, Rejection> {
+fn register_quantity(transfer: &Transfer, facts: &Facts, place: Place, effects: &mut Effects) -> Result<(), Rejection> {
     let class = class_of_new_asset(transfer, facts)?;
-    let record = Record { ref_leaf: class.leaf_index, ..unlinked(transfer, place) };
+    effects.record.ref_leaf = class.leaf_index;
     let outstanding = touched(transfer, None, PartyId::NIL, 0, place);
-    Ok(Effects { asset: Some(new_asset(transfer, place)), positions: [Some(outstanding), None], ..Effects::of(record) })
+    (effects.asset, effects.positions[0]) = (Some(new_asset(transfer, place)), Some(outstanding));
+    Ok(())
 }
 
 fn class_of_new_asset(transfer: &Transfer, facts: &Facts) -> Result<Class, Rejection> {
@@ -112,7 +118,7 @@ fn new_asset(transfer: &Transfer, place: Place) -> Asset {
 }
 
 /// Transfer, retire or amend a unique asset. The owner disposes of title, the holder of custody.
-fn change_unique(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, Rejection> {
+fn change_unique(transfer: &Transfer, facts: &Facts, place: Place, effects: &mut Effects) -> Result<(), Rejection> {
     let before = known_asset(transfer, facts)?;
     let retires = transfer.act == Act::Retire;
     if (transfer.moves_title || retires) && transfer.from != before.owner {
@@ -122,15 +128,16 @@ fn change_unique(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Eff
         return Err(Rejection::NotTheHolder);
     }
     let asset = before.changed(transfer, place.leaf_index);
-    let record = Record { asset_seq: asset.seq, prev_leaf: before.last_leaf, ..unlinked(transfer, place) };
+    (effects.record.asset_seq, effects.record.prev_leaf) = (asset.seq, before.last_leaf);
     assert_one_owner_one_holder(&asset);
-    Ok(Effects { asset: Some(asset), ..Effects::of(record) })
+    effects.asset = Some(asset);
+    Ok(())
 }
 
 /// Issue, transfer, redeem or amend a quantity asset.
-fn change_quantity(transfer: &Transfer, facts: &Facts, place: Place) -> Result<Effects, Rejection> {
+fn change_quantity(transfer: &Transfer, facts: &Facts, place: Place, effects: &mut Effects) -> Result<(), Rejection> {
     known_asset(transfer, facts)?;
-    let before = [facts.from_position, facts.to_position];
+    let before = [facts.from_position.as_ref(), facts.to_position.as_ref()];
     let [from, to] = before.map(|position| position.map_or(0, |position| position.available));
     // Nobody has more than is outstanding, and that is counted in a u128, so only an issue can
     // overflow; and what somebody has can always be taken from what is outstanding.
@@ -148,24 +155,23 @@ fn change_quantity(transfer: &Transfer, facts: &Facts, place: Place) -> Result<E
     assert!(from_before.is_some() || !from_party.is_nil(), "an asset's own position is there");
     let from_after = touched(transfer, from_before, from_party, after[0], place);
     let to_after = to_party.map(|to_party| touched(transfer, to_before, to_party, after[1], place));
-    let record = Record {
-        asset_seq: from_after.seq,
-        prev_leaf: from_before.map_or(NO_LEAF, |position| position.last_leaf),
-        prev_leaf_to: to_before.map_or(NO_LEAF, |position| position.last_leaf),
-        ..unlinked(transfer, place)
-    };
-    Ok(Effects { positions: [Some(from_after), to_after], ..Effects::of(record) })
+    effects.record.asset_seq = from_after.seq;
+    effects.record.prev_leaf = from_before.map_or(NO_LEAF, |position| position.last_leaf);
+    effects.record.prev_leaf_to = to_before.map_or(NO_LEAF, |position| position.last_leaf);
+    effects.positions[0] = Some(from_after);
+    effects.positions[1] = to_after;
+    Ok(())
 }
 
 /// The asset, if it and the parties are known and it is what the request takes it for.
-fn known_asset(transfer: &Transfer, facts: &Facts) -> Result<Asset, Rejection> {
+fn known_asset<'a>(transfer: &Transfer, facts: &'a Facts) -> Result<&'a Asset, Rejection> {
     if !transfer.from.is_nil() && !facts.from_is_known {
         return Err(Rejection::UnknownParty(Side::From));
     }
     if !transfer.to.is_nil() && !facts.to_is_known {
         return Err(Rejection::UnknownParty(Side::To));
     }
-    let asset = facts.asset.ok_or(Rejection::UnknownAsset)?;
+    let asset = facts.asset.as_ref().ok_or(Rejection::UnknownAsset)?;
     assert_eq!(asset.asset_id, transfer.asset_id, "the asset is the one named");
     if asset.quantity_asset != transfer.quantity_asset {
         return Err(Rejection::WrongAssetKind);
@@ -179,35 +185,37 @@ fn known_asset(transfer: &Transfer, facts: &Facts) -> Result<Asset, Rejection> {
 /// A position after one more record.
 fn touched(
     transfer: &Transfer,
-    before: Option<Position>,
+    before: Option<&Position>,
     party_id: PartyId,
     available: u128,
     place: Place,
 ) -> Position {
     let asset_id = transfer.asset_id;
     if let Some(before) = before {
-        assert_eq!([before.asset_id.0, before.party_id.0], [asset_id.0, party_id.0]);
+        assert!(before.asset_id == asset_id && before.party_id == party_id, "the position is the one named");
     }
-    Position::touched(before.as_ref(), transfer, party_id, available, place.leaf_index)
-}
-
-/// A record that is the first of its chain and refers to nothing.
-fn unlinked(transfer: &Transfer, place: Place) -> Record {
-    Record {
-        leaf_index: place.leaf_index,
-        transfer: *transfer,
-        asset_seq: 0,
-        prev_leaf: NO_LEAF,
-        prev_leaf_to: NO_LEAF,
-        ref_leaf: NO_LEAF,
-        time_us: place.time_us,
-    }
+    Position::touched(before, transfer, party_id, available, place.leaf_index)
 }
 
 impl Effects {
-    /// A record that changes no row.
-    fn of(record: Record) -> Self {
-        Self { record, asset: None, positions: [None, None], party: None, class: None }
+    /// A record that is the first of its chain, refers to nothing and changes no row.
+    #[inline]
+    pub(crate) fn unlinked(transfer: &Transfer, Place { leaf_index, time_us }: Place) -> Self {
+        Self {
+            record: Record {
+                leaf_index,
+                transfer: *transfer,
+                asset_seq: 0,
+                prev_leaf: NO_LEAF,
+                prev_leaf_to: NO_LEAF,
+                ref_leaf: NO_LEAF,
+                time_us,
+            },
+            asset: None,
+            positions: [None, None],
+            party: None,
+            class: None,
+        }
     }
 }
 

@@ -44,6 +44,7 @@ pub struct UniqueState {
 
 impl State {
     /// Of an asset as a row has it; `None` for a quantity asset, whose states are its positions.
+    #[inline]
     pub fn of_asset(asset: &Asset) -> Option<State> {
         let Asset { asset_id, holder, owner, retired, seq, last_leaf, .. } = *asset;
         let state = UniqueState { asset_id, holder, owner, retired, seq, last_leaf };
@@ -69,7 +70,8 @@ impl State {
     }
 
     /// What its key is the SHA-256 of, for who hashes many at once.
-    pub fn name(&self) -> Vec<u8> {
+    #[inline]
+    pub fn name(&self) -> impl AsRef<[u8]> + use<> {
         match self {
             State::Unique(state) => asset_name(state.asset_id),
             State::Position(position) => position_name(position.asset_id, position.party_id),
@@ -110,9 +112,15 @@ impl State {
 
     /// The state's bytes.
     pub fn encode(&self) -> Vec<u8> {
+        self.bytes().as_ref().to_vec()
+    }
+
+    /// The same without memory of their own, for who hashes many at once.
+    #[inline]
+    pub fn bytes(&self) -> impl AsRef<[u8]> + use<> {
         match self {
-            State::Unique(state) => state.encode().to_vec(),
-            State::Position(position) => encode_position(position).to_vec(),
+            State::Unique(state) => Short::of([&state.encode()]),
+            State::Position(position) => Short::of([&encode_position(position)]),
         }
     }
 
@@ -128,17 +136,45 @@ impl State {
     }
 }
 
-fn asset_name(asset_id: AssetId) -> Vec<u8> {
-    [&b"bulla/state/v1\0"[..], asset_id.as_bytes()].concat()
+#[inline]
+fn asset_name(asset_id: AssetId) -> Short {
+    Short::of([b"bulla/state/v1\0", asset_id.as_bytes()])
 }
 
-fn position_name(asset_id: AssetId, party_id: PartyId) -> Vec<u8> {
-    [&b"bulla/position/v1\0"[..], asset_id.as_bytes(), party_id.as_bytes()].concat()
+#[inline]
+fn position_name(asset_id: AssetId, party_id: PartyId) -> Short {
+    Short::of([b"bulla/position/v1\0", asset_id.as_bytes(), party_id.as_bytes()])
+}
+
+/// No more bytes than a state has.
+struct Short {
+    bytes: [u8; POSITION_LEN],
+    len: usize,
+}
+
+impl Short {
+    #[inline(always)]
+    fn of<const N: usize>(parts: [&[u8]; N]) -> Short {
+        let mut short = Short { bytes: [0; POSITION_LEN], len: 0 };
+        for part in parts {
+            short.bytes[short.len..][..part.len()].copy_from_slice(part);
+            short.len += part.len();
+        }
+        short
+    }
+}
+
+impl AsRef<[u8]> for Short {
+    #[inline]
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes[..self.len]
+    }
 }
 
 impl UniqueState {
     const LEN: usize = 72;
 
+    #[inline]
     fn encode(&self) -> [u8; Self::LEN] {
         let mut bytes = [0; Self::LEN];
         put(&mut bytes, 0, self.asset_id.as_bytes());
@@ -168,6 +204,7 @@ impl UniqueState {
     }
 }
 
+#[inline]
 fn encode_position(position: &Position) -> [u8; POSITION_LEN] {
     let mut bytes = [0; POSITION_LEN];
     put(&mut bytes, 0, position.asset_id.as_bytes());

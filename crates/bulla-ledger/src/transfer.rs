@@ -51,6 +51,7 @@ impl Act {
     }
 
     /// The act with this kind byte; `None` for a kind that is not built, or is no record.
+    #[inline]
     pub const fn from_code(code: u8) -> Option<Self> {
         Some(match code {
             0x01 => Self::Register,
@@ -152,6 +153,7 @@ impl Transfer {
     pub const LEN: usize = 128;
 
     /// The 128 bytes.
+    #[inline]
     pub fn encode(&self) -> [u8; Self::LEN] {
         let mut bytes = [0; Self::LEN];
         put(&mut bytes, RECORD_ID, self.record_id.as_bytes());
@@ -172,6 +174,7 @@ impl Transfer {
     /// # Errors
     /// One that [`DecodeError::cannot_verify`] for an act or a flag that this release does not know;
     /// otherwise the bytes are not a request at all.
+    #[inline]
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let bytes: &[u8; Self::LEN] = exactly(bytes)?;
         let [kind] = at(bytes, ACT);
@@ -195,6 +198,7 @@ impl Transfer {
     }
 
     /// The class that a registration or a definition names; `None` for every other act.
+    #[inline]
     pub fn class_id(&self) -> Option<ClassId> {
         match self.act {
             Act::Register => Some(ClassId(self.from.0)),
@@ -204,6 +208,7 @@ impl Transfer {
     }
 
     /// The asset that this is about; `None` for acts that are about none.
+    #[inline]
     pub fn asset(&self) -> Option<AssetId> {
         match self.act {
             Act::Enroll | Act::Define | Act::Incident | Act::Erase => None,
@@ -213,6 +218,7 @@ impl Transfer {
 
     /// The record that this is about: the one whose payload is erased, the incident that is closed; `None` for every
     /// other act, and for an incident that opens.
+    #[inline]
     pub fn subject(&self) -> Option<RecordId> {
         match self.act {
             Act::Erase | Act::Incident => Some(RecordId(self.asset_id.0)).filter(|subject| !subject.is_nil()),
@@ -223,6 +229,7 @@ impl Transfer {
     /// The parties whose positions a record of this request touches: `from` position, `to`
     /// position. [`PartyId::NIL`] is the asset's own position, where units come from and go to.
     /// Nothing but acts on quantity assets touches positions.
+    #[inline]
     pub fn positions_touched(&self) -> [Option<PartyId>; 2] {
         if !self.quantity_asset {
             return [None, None];

@@ -359,7 +359,7 @@ impl Ledger {
         recent.close(&table.rows);
         add_payloads(&mut table, payloads).map_err(bad)?;
         self.directory.incoming_block(height).rename(&self.directory.block(height))?;
-        put_block(changes, &self.blocks, &table, &header, chain.log.root(), file)?;
+        put_block(changes, &table, &header, chain.log.root(), file)?;
         unwritten.add(Run::of(&table));
         unwritten.write_when(UNWRITTEN_MAX, changes)?;
         *last = Some(header);

@@ -2,10 +2,11 @@
 
 use std::cell::RefCell;
 
-use bulla_ledger::{Facts, Outcome, Place, Prior, Rejection, Source, decide};
+use bulla_ledger::{Judge, Outcome, Place, Prior, Rejection, Source, Transfer};
 use uuid::Uuid;
 
 use crate::answer::{Answer, Batch, Item};
+use crate::changed_rows::TOGETHER;
 use crate::error::StorageError;
 use crate::layers::{Below, Over};
 use crate::ledger::{Ledger, State};
@@ -30,13 +31,14 @@ impl Ledger {
         let stored = Stored { rows: &**snapshot, blocks: &self.blocks };
         let below = Below { unstored, stored };
         let known = Known { recent: RefCell::new(&mut recent), below };
-        let mut apply = Apply { open, known: &known, time_us };
+        let transfers: Vec<_> = batches.iter().flat_map(|batch| &batch.items).map(|item| &item.transfer).collect();
+        let mut apply = Apply { open, known: &known, time_us, fetched: 0, unfetched: &transfers };
         let done = batches.iter().map(|batch| apply.batch(batch)).collect();
         match state.answers(&self.blocks, time_us, done) {
             Ok(answers) => {
                 state.open.forget_undo();
                 state.open.leaves.hash();
-                state.chain.absorb(&state.open);
+                state.chain.absorb(&mut state.open);
                 state.chain.last_time_us = time_us;
                 Ok(answers)
             }
@@ -71,25 +73,41 @@ struct Apply<'a> {
     open: &'a mut RecordTable,
     known: &'a Known<'a, Below<'a>>,
     time_us: u64,
+    /// Of so many more requests the rows were fetched, and of these not yet.
+    fetched: usize,
+    unfetched: &'a [&'a Transfer],
 }
 
 impl Apply<'_> {
     fn batch(&mut self, batch: &Batch) -> Result<Vec<Done>, StorageError> {
-        if !batch.atomic {
-            return batch.items.iter().map(|item| self.item(item)).collect();
-        }
-        let before = self.open.mark();
+        let (before, mut judge) = (self.open.mark(), Judge::default());
         let mut done = Vec::with_capacity(batch.items.len());
         for item in &batch.items {
-            let outcome = self.judge(item)?;
-            if matches!(outcome, Outcome::Rejected(_) | Outcome::AlreadyRejected(_)) {
+            self.look_ahead();
+            let outcome = self.judge(item, &mut judge)?;
+            if batch.atomic && matches!(outcome, Outcome::Rejected(_) | Outcome::AlreadyRejected(_)) {
                 self.open.roll_back(&before);
-                return self.refuse_batch(batch, done.len(), &outcome);
+                (done.len() + 1..batch.items.len()).for_each(|_| self.look_ahead());
+                return self.refuse_batch(batch, done.len(), outcome);
             }
-            self.take(item, &outcome)?;
-            done.push(Done::of(&outcome));
+            self.take(item, outcome)?;
+            done.push(Done::of(outcome));
         }
         Ok(done)
+    }
+
+    /// Before each request. Every so often the rows of the next ones are fetched, and the leaves of the last ones hashed while
+    /// the processor still has them.
+    fn look_ahead(&mut self) {
+        if self.fetched == 0 {
+            let next;
+            (next, self.unfetched) = self.unfetched.split_at(self.unfetched.len().min(TOGETHER));
+            self.open.leaves.hash();
+            self.open.rows.fetch(next.iter().copied());
+            self.known.recent.borrow().fetch(next.iter().copied());
+            self.fetched = TOGETHER;
+        }
+        self.fetched -= 1;
     }
 
     /// The item that failed gets its reason; the others happened before, or do not happen.
@@ -98,8 +116,8 @@ impl Apply<'_> {
         for (place, item) in batch.items.iter().enumerate() {
             done.push(match place == failed {
                 true => Done::of(reason),
-                false => match self.judge(item)? {
-                    repeated @ Outcome::AlreadyAccepted { .. } => Done::of(&repeated),
+                false => match self.judge(item, &mut Judge::default())? {
+                    repeated @ Outcome::AlreadyAccepted { .. } => Done::of(repeated),
                     _ => Done::Rejected(Rejection::BatchRejected),
                 },
             });
@@ -108,17 +126,10 @@ impl Apply<'_> {
         Ok(done)
     }
 
-    fn item(&mut self, item: &Item) -> Result<Done, StorageError> {
-        let outcome = self.judge(item)?;
-        self.take(item, &outcome)?;
-        Ok(Done::of(&outcome))
-    }
-
-    fn judge(&self, item: &Item) -> Result<Outcome, StorageError> {
+    fn judge<'j>(&self, item: &Item, judge: &'j mut Judge) -> Result<&'j Outcome, StorageError> {
         let over = Over { table: self.open, base: self.known };
-        let facts = Facts::gather(&item.transfer, item.payload.as_ref(), &over)?;
         let place = Place { leaf_index: self.open.next_leaf(), time_us: self.time_us };
-        Ok(decide(&item.transfer, &facts, place))
+        judge.judge(&item.transfer, item.payload.as_ref(), &over, place)
     }
 
     fn take(&mut self, item: &Item, outcome: &Outcome) -> Result<(), StorageError> {
@@ -146,8 +157,14 @@ impl State {
         time_us: u64,
         done: Result<Vec<Vec<Done>>, StorageError>,
     ) -> Result<Vec<Vec<Answer>>, StorageError> {
-        let answer = |done: &Done| self.answer(blocks, time_us, *done);
-        done?.iter().map(|batch| batch.iter().map(answer).collect()).collect()
+        let of_batch = |batch: Vec<Done>| {
+            let mut answers = Vec::with_capacity(batch.len());
+            for done in batch {
+                answers.push(self.answer(blocks, time_us, done)?);
+            }
+            Ok(answers)
+        };
+        done?.into_iter().map(of_batch).collect()
     }
 
     fn answer(&self, blocks: &Blocks, time_us: u64, done: Done) -> Result<Answer, StorageError> {

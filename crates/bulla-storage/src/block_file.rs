@@ -11,7 +11,7 @@ use crate::block_layout::{Layout, PRELUDE_LEN, Prelude, TRAILER_LEN, Trailer, la
 use crate::directory::{partial, publish};
 use crate::disk::{Access, DiskFile, DiskPath};
 use crate::error::StorageError;
-use crate::leaves::{LENGTH_BYTES, Leaves};
+use crate::leaves::{LENGTH_BYTES, Leaves, Seen};
 use crate::manifest::ManifestRow;
 use crate::refused::Refused;
 
@@ -45,8 +45,8 @@ pub(crate) struct BlockParts<'a> {
 impl BlockParts<'_> {
     /// Writes the file, durably, under its final name.
     pub(crate) fn write(&self, path: &DiskPath) -> Result<FileSum, StorageError> {
-        let ends: Vec<u8> = self.leaves.ends.iter().flat_map(|end| end.to_be_bytes()).collect();
-        let hashes: Vec<u8> = self.leaves.hashes.iter().flat_map(|hash| hash.0).collect();
+        let ends = Vec::from_iter(self.leaves.ends.iter().map(|end| end.to_be_bytes())).into_flattened();
+        let hashes = Vec::from_iter(self.leaves.hashes.iter().map(|hash| hash.0)).into_flattened();
         let refused: Vec<u8> = self.refused.iter().flat_map(Refused::encode).collect();
         let sections = [&self.leaves.bytes, &ends, &hashes, &refused];
         let sum = {
@@ -189,59 +189,53 @@ impl BlockFile {
 
     /// Everything in the file, with every checksum and every leaf hash checked.
     pub(crate) fn read_all(&self) -> Result<(Block, FileSum), StorageError> {
-        let bytes = self.read(0, self.bytes() as usize)?;
-        let sum = FileSum { bytes: self.bytes(), sha256: Sha256::digest(&bytes).into() };
-        Ok((self.parse(&bytes)?, sum))
-    }
-
-    /// As [`BlockFile::read_all`], for who knows the block by the hashes of its leaves.
-    pub(crate) fn read_block(&self) -> Result<Block, StorageError> {
-        self.parse(&self.read(0, self.bytes() as usize)?)
-    }
-
-    fn parse(&self, bytes: &[u8]) -> Result<Block, StorageError> {
         let layout = self.layout();
-        let section = |start: u64, end: u64| &bytes[start as usize..end as usize];
-        let sections = [
-            section(layout.leaves, layout.ends),
-            section(layout.ends, layout.hashes),
-            section(layout.hashes, layout.refused),
-            section(layout.refused, layout.trailer),
-        ];
-        for ((section, sum), name) in sections.iter().zip(self.trailer.sums).zip(SECTIONS) {
-            if crc32c::crc32c(section) != sum {
-                return Err(self.corrupt(&format!("its {name} do not match their checksum")));
-            }
+        let part = |start: u64, end: u64| self.read(start, (end - start) as usize);
+        let (prelude, bytes) = (part(0, layout.leaves)?, part(layout.leaves, layout.ends)?);
+        let rest = part(layout.ends, layout.end)?;
+        let sha256 = Sha256::new().chain_update(prelude).chain_update(&bytes).chain_update(&rest).finalize().into();
+        let mut seen = Seen::of(self.prelude.leaf_count);
+        seen.take(&bytes, 0);
+        let refused = self.check_rest(&seen, &rest)?;
+        let Prelude { ledger_id, height, first_leaf, .. } = self.prelude;
+        let leaves = Leaves { bytes, ends: seen.ends, hashes: seen.hashes };
+        Ok((Block { ledger_id, height, first_leaf, leaves, refused }, FileSum { bytes: self.bytes(), sha256 }))
+    }
+
+    /// Checks as much as [`BlockFile::read_all`], a piece at a time, and keeps only the hashes that it made of the leaves.
+    pub(crate) fn hash_leaves(&self) -> Result<Vec<Hash>, StorageError> {
+        let (layout, mut seen) = (self.layout(), Seen::of(self.prelude.leaf_count));
+        let (mut piece, mut begun) = (Vec::new(), 0);
+        for at in (layout.leaves..layout.ends).step_by(READ_BYTES) {
+            piece.resize(begun + READ_BYTES.min((layout.ends - at) as usize), 0);
+            self.read_into(at, &mut piece[begun..])?;
+            let taken = seen.take(&piece, begun);
+            piece.copy_within(taken.., 0);
+            begun = piece.len() - taken;
         }
-        let leaves = self.parse_leaves(sections[0])?;
-        let ends: Vec<u8> = leaves.ends.iter().flat_map(|end| end.to_be_bytes()).collect();
-        let hashes: Vec<u8> = leaves.hashes.iter().flat_map(|hash| hash.0).collect();
-        if ends != sections[1] || hashes != sections[2] {
+        self.check_rest(&seen, &self.read(layout.ends, (layout.end - layout.ends) as usize)?)?;
+        Ok(seen.hashes)
+    }
+
+    /// Holds all that stands behind the leaves against them, and reads the refused requests.
+    fn check_rest(&self, seen: &Seen, rest: &[u8]) -> Result<Vec<Refused>, StorageError> {
+        let layout = self.layout();
+        let section = |start: u64, end: u64| &rest[(start - layout.ends) as usize..(end - layout.ends) as usize];
+        let (ends, hashes) = (section(layout.ends, layout.hashes), section(layout.hashes, layout.refused));
+        let refused = section(layout.refused, layout.trailer);
+        let sums = [seen.sum, crc32c::crc32c(ends), crc32c::crc32c(hashes), crc32c::crc32c(refused)];
+        if let Some(wrong) = (0..sums.len()).find(|section| sums[*section] != self.trailer.sums[*section]) {
+            return Err(self.corrupt(&format!("its {} do not match their checksum", SECTIONS[wrong])));
+        }
+        if u64::from(seen.end()) != self.trailer.leaves_len || seen.ends.len() != self.prelude.leaf_count as usize {
+            return Err(self.corrupt("its leaves are not a sequence of lengths and leaves"));
+        }
+        let ends = ends.as_chunks().0.iter().map(|end| u32::from_be_bytes(*end));
+        if ends.ne(seen.ends.iter().copied()) || seen.hashes.iter().map(Hash::as_bytes).ne(hashes.as_chunks().0) {
             return Err(self.corrupt("its leaves do not match their hashes"));
         }
-        let refused = sections[3]
-            .chunks_exact(Refused::LEN)
-            .map(Refused::decode)
-            .collect::<Option<_>>()
-            .ok_or_else(|| self.corrupt("a refused request does not decode"))?;
-        let Prelude { ledger_id, height, first_leaf, .. } = self.prelude;
-        Ok(Block { ledger_id, height, first_leaf, leaves, refused })
-    }
-
-    fn parse_leaves(&self, mut section: &[u8]) -> Result<Leaves, StorageError> {
-        let mut leaves = Leaves::default();
-        let damaged = || self.corrupt("its leaves are not a sequence of lengths and leaves");
-        while let Some((length, rest)) = section.split_first_chunk() {
-            let length = usize::from(u16::from_be_bytes(*length));
-            let (leaf, rest) = rest.split_at_checked(length).ok_or_else(damaged)?;
-            leaves.lay(leaf);
-            section = rest;
-        }
-        leaves.hash();
-        match section.is_empty() && leaves.len() == u64::from(self.prelude.leaf_count) {
-            true => Ok(leaves),
-            false => Err(damaged()),
-        }
+        let refused: Option<_> = refused.chunks_exact(Refused::LEN).map(Refused::decode).collect();
+        refused.ok_or_else(|| self.corrupt("a refused request does not decode"))
     }
 
     fn end_of(&self, place: u64) -> Result<u64, StorageError> {
@@ -255,12 +249,16 @@ impl BlockFile {
 
     fn read(&self, offset: u64, len: usize) -> Result<Vec<u8>, StorageError> {
         let mut bytes = vec![0; len];
-        match self.file.read_at(offset, &mut bytes) {
+        self.read_into(offset, &mut bytes).map(|()| bytes)
+    }
+
+    fn read_into(&self, offset: u64, out: &mut [u8]) -> Result<(), StorageError> {
+        match self.file.read_at(offset, out) {
             // It was whole when it was opened.
             Err(StorageError::Io { source, .. }) if source.kind() == ErrorKind::UnexpectedEof => {
                 Err(self.corrupt("it was cut short"))
             }
-            read => read.map(|()| bytes),
+            read => read,
         }
     }
 
@@ -308,3 +306,5 @@ impl Writer {
 
 const SECTIONS: [&str; 4] = ["leaves", "offsets", "hashes", "refused requests"];
 const PIECE_BYTES: usize = 8 << 20;
+/// What is read at once stays next to a processor's core until it is hashed.
+const READ_BYTES: usize = 256 << 10;

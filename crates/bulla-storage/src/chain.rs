@@ -4,6 +4,7 @@ use bulla_sealing::{Checkpoint, ConfigLeaf, Frontier, Hash, Header, Policy, Sign
 
 use crate::epochs::Epoch;
 use crate::identity::Identity;
+use crate::proven::KEPT_LEVELS;
 use crate::table::RecordTable;
 
 /// What is so of every table under one configuration, and the configurations before it.
@@ -66,10 +67,14 @@ impl Chain {
     }
 
     /// Takes in the leaves that were added to the open table since the last time, and hashed. They stay for good.
-    pub(crate) fn absorb(&mut self, table: &RecordTable) {
+    pub(crate) fn absorb(&mut self, table: &mut RecordTable) {
         let seen = self.records.size() as usize;
         self.records.extend(&table.leaves.hashes[seen..]);
-        self.log.extend(&table.leaves.hashes[seen..]);
+        self.log.extend_telling(&table.leaves.hashes[seen..], |level, first, roots| {
+            if KEPT_LEVELS.contains(&level) {
+                table.subtrees.extend((first..).zip(roots).map(|(number, root)| (level, number, *root)));
+            }
+        });
     }
 
     /// Fixes the open table's header and makes it the table's last leaf. `state_root` is that of all states after the
@@ -107,7 +112,7 @@ impl Chain {
         self.height += 1;
         self.prev_header = header.leaf_hash();
         self.last_time_us = header.closed_us;
-        self.log.push(self.prev_header);
+        self.absorb(table);
         self.records = Frontier::new();
         header
     }

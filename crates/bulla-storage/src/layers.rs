@@ -7,10 +7,11 @@ use bulla_ledger::{
     Asset, AssetId, Class, ClassId, Party, PartyId, Position, Prior, Record, RecordId, Source, Subject,
 };
 
+use crate::changed_rows::{ChangedRows, PriorAt};
 use crate::error::StorageError;
 use crate::rows::{Rows, Snapshot};
 use crate::stored::{Stored, decode_record};
-use crate::table::{ChangedRows, ClosedTable, PriorAt, RecordTable};
+use crate::table::{ClosedTable, RecordTable};
 use crate::tables::Of;
 
 /// Facts that records are folded over.
@@ -46,7 +47,7 @@ impl Below<'_> {
 
 /// The prior of a record id that this table recorded or refused.
 pub(crate) fn prior_in(table: &RecordTable, record_id: RecordId) -> Result<Option<Prior>, StorageError> {
-    Ok(match table.rows.priors.get(&record_id) {
+    Ok(match table.rows.prior(record_id) {
         Some(PriorAt::Leaf(leaf_index)) => {
             let leaf = table.leaf(*leaf_index).expect("a prior's leaf is in its table");
             let transfer = decode_record(*leaf_index, leaf)?.transfer;
@@ -63,7 +64,7 @@ pub(crate) fn prior_in(table: &RecordTable, record_id: RecordId) -> Result<Optio
 
 /// The record under an id, if it is in this table.
 fn subject_in(table: &RecordTable, record_id: RecordId) -> Result<Option<Subject>, StorageError> {
-    match table.rows.priors.get(&record_id) {
+    match table.rows.prior(record_id) {
         Some(PriorAt::Leaf(leaf_index)) => {
             let leaf = table.leaf(*leaf_index).expect("a prior's leaf is in its table");
             Ok(Some(Subject::of(&decode_record(*leaf_index, leaf)?)))
@@ -97,7 +98,11 @@ impl ChangedRows {
 impl<B: Base> Source for Over<'_, B> {
     type Error = StorageError;
 
+    #[inline(always)]
     fn prior(&self, record_id: RecordId) -> Result<Option<Prior>, StorageError> {
+        if !self.is_spent(record_id)? {
+            return Ok(None);
+        }
         let prior = match prior_in(self.table, record_id)? {
             Some(prior) => Some(prior),
             None => self.base.prior(record_id)?,
@@ -113,29 +118,32 @@ impl<B: Base> Source for Over<'_, B> {
         Ok(subject.map(|subject| self.table.rows.subject_since(subject)))
     }
 
+    #[inline(always)]
     fn asset(&self, asset_id: AssetId) -> Result<Option<Asset>, StorageError> {
-        match self.table.rows.assets.get(&asset_id) {
+        match self.table.rows.assets.get(asset_id) {
             Some(asset) => Ok(Some(*asset)),
             None => self.base.asset(asset_id),
         }
     }
 
+    #[inline(always)]
     fn position(&self, asset_id: AssetId, party_id: PartyId) -> Result<Option<Position>, StorageError> {
-        match self.table.rows.positions.get(&(asset_id, party_id)) {
+        match self.table.rows.positions.get((asset_id, party_id)) {
             Some(position) => Ok(Some(*position)),
             None => self.base.position(asset_id, party_id),
         }
     }
 
+    #[inline(always)]
     fn party(&self, party_id: PartyId) -> Result<Option<Party>, StorageError> {
-        match self.table.rows.parties.get(&party_id) {
+        match self.table.rows.parties.get(party_id) {
             Some(party) => Ok(Some(*party)),
             None => self.base.party(party_id),
         }
     }
 
     fn class(&self, class_id: ClassId) -> Result<Option<Class>, StorageError> {
-        match self.table.rows.classes.get(&class_id) {
+        match self.table.rows.classes.get(class_id) {
             Some(class) => Ok(Some(*class)),
             None => self.base.class(class_id),
         }
@@ -143,8 +151,9 @@ impl<B: Base> Source for Over<'_, B> {
 }
 
 impl<B: Base> Base for Over<'_, B> {
+    #[inline(always)]
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
-        Ok(self.table.rows.priors.contains_key(&record_id) || self.base.is_spent(record_id)?)
+        Ok(self.table.rows.prior(record_id).is_some() || self.base.is_spent(record_id)?)
     }
 }
 
@@ -169,28 +178,28 @@ impl Source for Below<'_> {
     }
 
     fn asset(&self, asset_id: AssetId) -> Result<Option<Asset>, StorageError> {
-        match self.newest(|table| table.rows.assets.get(&asset_id).copied()) {
+        match self.newest(|table| table.rows.assets.get(asset_id).copied()) {
             Some(asset) => Ok(Some(asset)),
             None => self.stored.asset(asset_id),
         }
     }
 
     fn position(&self, asset_id: AssetId, party_id: PartyId) -> Result<Option<Position>, StorageError> {
-        match self.newest(|table| table.rows.positions.get(&(asset_id, party_id)).copied()) {
+        match self.newest(|table| table.rows.positions.get((asset_id, party_id)).copied()) {
             Some(position) => Ok(Some(position)),
             None => self.stored.position(asset_id, party_id),
         }
     }
 
     fn party(&self, party_id: PartyId) -> Result<Option<Party>, StorageError> {
-        match self.newest(|table| table.rows.parties.get(&party_id).copied()) {
+        match self.newest(|table| table.rows.parties.get(party_id).copied()) {
             Some(party) => Ok(Some(party)),
             None => self.stored.party(party_id),
         }
     }
 
     fn class(&self, class_id: ClassId) -> Result<Option<Class>, StorageError> {
-        match self.newest(|table| table.rows.classes.get(&class_id).copied()) {
+        match self.newest(|table| table.rows.classes.get(class_id).copied()) {
             Some(class) => Ok(Some(class)),
             None => self.stored.class(class_id),
         }
@@ -199,7 +208,7 @@ impl Source for Below<'_> {
 
 impl Base for Below<'_> {
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
-        let in_memory = self.may_have(record_id).any(|table| table.rows.priors.contains_key(&record_id));
+        let in_memory = self.may_have(record_id).any(|table| table.rows.prior(record_id).is_some());
         Ok(in_memory || self.stored.is_spent(record_id)?)
     }
 }
@@ -226,13 +235,7 @@ impl Memory {
         let records = table.leaves.iter().filter_map(|leaf| Record::decode(leaf).ok());
         let with_payload = records.filter(|record| record.transfer.payload_commit.is_some());
         self.with_payload.extend(with_payload.map(|record| record.leaf_index));
-        self.rows.erased.extend(table.rows.erased);
-        self.rows.incidents.extend(table.rows.incidents);
-        self.rows.assets.absorb(table.rows.assets);
-        self.rows.positions.absorb(table.rows.positions);
-        self.rows.parties.absorb(table.rows.parties);
-        self.rows.classes.absorb(table.rows.classes);
-        self.rows.priors.absorb(table.rows.priors);
+        self.rows.absorb(table.rows);
     }
 }
 
@@ -244,7 +247,7 @@ impl Source for Memory {
     }
 
     fn subject(&self, record_id: RecordId) -> Result<Option<Subject>, StorageError> {
-        let Some(PriorAt::Leaf(leaf_index)) = self.rows.priors.get(&record_id).copied() else {
+        let Some(PriorAt::Leaf(leaf_index)) = self.rows.prior(record_id).copied() else {
             return Ok(None);
         };
         let subject = Subject {
@@ -258,25 +261,25 @@ impl Source for Memory {
     }
 
     fn asset(&self, asset_id: AssetId) -> Result<Option<Asset>, StorageError> {
-        Ok(self.rows.assets.get(&asset_id).copied())
+        Ok(self.rows.assets.get(asset_id).copied())
     }
 
     fn position(&self, asset_id: AssetId, party_id: PartyId) -> Result<Option<Position>, StorageError> {
-        Ok(self.rows.positions.get(&(asset_id, party_id)).copied())
+        Ok(self.rows.positions.get((asset_id, party_id)).copied())
     }
 
     fn party(&self, party_id: PartyId) -> Result<Option<Party>, StorageError> {
-        Ok(self.rows.parties.get(&party_id).copied())
+        Ok(self.rows.parties.get(party_id).copied())
     }
 
     fn class(&self, class_id: ClassId) -> Result<Option<Class>, StorageError> {
-        Ok(self.rows.classes.get(&class_id).copied())
+        Ok(self.rows.classes.get(class_id).copied())
     }
 }
 
 impl Base for Memory {
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
-        Ok(self.rows.priors.contains_key(&record_id))
+        Ok(self.rows.prior(record_id).is_some())
     }
 }
 

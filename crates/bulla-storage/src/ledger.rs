@@ -286,7 +286,7 @@ impl State {
             open: chain.open_table(&charter),
             chain,
         };
-        state.chain.absorb(&state.open);
+        state.chain.absorb(&mut state.open);
         Ok((state, states, charter))
     }
 

@@ -1,16 +1,16 @@
 //! Reads of many things: lists in the order of their ids, and the history of an asset.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::Hash;
 use std::ops::Bound;
 
-use bulla_ledger::{Asset, AssetId, Class, ClassId, DecodeError, NO_LEAF, Party, PartyId, Position, Record, Source};
+use bulla_ledger::{
+    Asset, AssetId, Class, ClassId, DecodeError, NO_LEAF, Party, PartyId, Position, Record, Row, Source,
+};
 
+use crate::changed_rows::{ChangedRows, Keyed};
 use crate::error::StorageError;
-use crate::keyed::Keyed;
 use crate::ledger::{Ledger, State};
 use crate::rows::{Rows, after, borrowed};
-use crate::table::ChangedRows;
 use crate::tables::Of;
 
 /// Something that a party owns, holds or has units of.
@@ -135,10 +135,8 @@ impl Ledger {
     ) -> Result<Vec<Position>, StorageError> {
         let state = self.readable()?;
         let after = after.unwrap_or(PartyId::NIL);
-        let changed = |rows: &ChangedRows| {
-            let of_asset = rows.positions.least(limit, |key, _| key.0 == asset_id && key.1 > after);
-            of_asset.into_iter().map(|(_, position)| *position).collect()
-        };
+        let changed =
+            |rows: &ChangedRows| rows.positions.least(limit, |row| row.asset_id == asset_id && row.party_id > after);
         let id = |position: &Position| position.party_id;
         state.merged(Of::Positions, asset_id.as_bytes(), Some(after.as_bytes()), limit, Position::decode, id, changed)
     }
@@ -346,10 +344,10 @@ impl State {
         // What is the party's now, is so in the newest rows: stored ones, or those of some table.
         let later = |asset_id: &AssetId| after_asset.is_none_or(|after| *asset_id > after);
         for ChangedRows { assets: unique, positions, .. } in self.tables().map(|table| &table.rows) {
-            let theirs = |id: &AssetId, asset: &Asset| [asset.owner, asset.holder].contains(&party_id) && later(id);
-            assets.extend(unique.least(CANDIDATES, theirs).into_iter().map(|(id, _)| id));
-            let of_party = positions.least(CANDIDATES, |key, _| key.1 == party_id && later(&key.0));
-            assets.extend(of_party.into_iter().map(|(key, _)| key.0));
+            let theirs = |row: &Asset| [row.owner, row.holder].contains(&party_id) && later(&row.asset_id);
+            assets.extend(unique.least(CANDIDATES, theirs).iter().map(|row| row.asset_id));
+            let of_party = positions.least(CANDIDATES, |row| row.party_id == party_id && later(&row.asset_id));
+            assets.extend(of_party.iter().map(|row| row.asset_id));
         }
         Ok(assets.into_iter().take(CANDIDATES).collect())
     }
@@ -367,9 +365,8 @@ fn holding<S: Source>(now: &S, party_id: PartyId, asset_id: AssetId) -> Result<O
     Ok(position.map(|position| Holding { asset, position: Some(position) }))
 }
 
-fn newer<K: Copy + Ord + Hash, V: Copy>(rows: &Keyed<K, V>, after: Option<K>, limit: usize) -> Vec<V> {
-    let found = rows.least(limit, |key, _| after.is_none_or(|after| *key > after));
-    found.into_iter().map(|(_, row)| *row).collect()
+fn newer<T: Row>(rows: &Keyed<T>, after: Option<T::Key>, limit: usize) -> Vec<T> {
+    rows.least(limit, |row| after.is_none_or(|after| row.key() > after))
 }
 
 fn is_of(record: &Record, asset_id: AssetId) -> bool {

@@ -9,10 +9,11 @@
 use std::cmp::Ordering;
 use std::ops::{Bound, RangeBounds};
 
-use itertools::{EitherOrBoth, Itertools};
+use itertools::Itertools;
 use redb::{ReadableTable, StorageError, Table};
 
 use crate::rows::{Bytes, Row, checksum};
+use crate::sorted::order;
 use crate::tables::Of;
 
 /// How a table is packed. All its rows have the same length.
@@ -47,7 +48,7 @@ impl Packed {
         let (mut start, mut end) = (0, pack.len() / row);
         while start < end {
             let middle = start.midpoint(end);
-            match pack[middle * row..][..self.key].cmp(key) {
+            match order(&pack[middle * row..][..self.key], key) {
                 Ordering::Less => start = middle + 1,
                 Ordering::Greater => end = middle,
                 Ordering::Equal => return Some(pack[middle * row..][..row].split_at(self.key)),
@@ -93,7 +94,9 @@ impl Packed {
     ) -> Result<(), StorageError> {
         while let Some((first, _)) = changes.first() {
             let Place { key, pack, next } = Place::of(table, first)?;
-            let end = next.as_ref().map_or(changes.len(), |next| changes.partition_point(|(key, _)| *key < &next[..]));
+            let end = next
+                .as_ref()
+                .map_or(changes.len(), |next| changes.iter().take_while(|(key, _)| order(key, next).is_lt()).count());
             let (here, later) = changes.split_at(end);
             changes = later;
             let changed = self.changed(&pack, here);
@@ -109,25 +112,30 @@ impl Packed {
 
     /// The rows of a pack after some changes.
     fn changed(self, pack: &[u8], changes: &[Change<'_>]) -> Vec<u8> {
-        let mut rows: Vec<_> = self.rows(pack).collect();
+        let row = self.key + self.stored;
         // They are, unless a key is damaged.
-        rows.sort_unstable();
-        let mut changed = Vec::with_capacity(pack.len() + changes.len() * (self.key + self.stored));
-        for row in rows.into_iter().merge_join_by(changes, |(old, _), (new, _)| old.cmp(new)) {
-            match row {
-                EitherOrBoth::Left((key, stored)) => {
-                    changed.extend_from_slice(key);
-                    changed.extend_from_slice(stored);
-                }
-                EitherOrBoth::Right((key, value)) | EitherOrBoth::Both(_, (key, value)) => {
-                    let Some(value) = value else { continue };
-                    assert_eq!((key.len(), value.len() + 4), (self.key, self.stored), "rows are of one length");
-                    changed.extend_from_slice(key);
-                    changed.extend_from_slice(value);
-                    changed.extend_from_slice(&checksum(self.of, key, value));
-                }
+        if !self.rows(pack).is_sorted_by(|(one, _), (next, _)| order(one, next).is_le()) {
+            return self.changed(&pack.chunks_exact(row).sorted().flatten().copied().collect_vec(), changes);
+        }
+        let mut changed = Vec::with_capacity(pack.len() + changes.len() * row);
+        let mut rest = &pack[..pack.len() - pack.len() % row];
+        for (key, value) in changes {
+            let mut below = 0;
+            while below < rest.len() && order(&rest[below..][..self.key], key).is_lt() {
+                below += row;
+            }
+            changed.extend_from_slice(&rest[..below]);
+            let is_there = below < rest.len() && order(&rest[below..][..self.key], key).is_eq();
+            rest = &rest[below + usize::from(is_there) * row..];
+            if let Some(value) = value {
+                assert_eq!((key.len(), value.len() + 4), (self.key, self.stored), "rows are of one length");
+                let start = changed.len();
+                changed.extend_from_slice(key);
+                changed.extend_from_slice(value);
+                changed.extend_from_slice(&checksum(self.of, [&changed[start..]]));
             }
         }
+        changed.extend_from_slice(rest);
         changed
     }
 
@@ -224,7 +232,7 @@ mod tests {
                     let value = (!are_removed).then_some(turn.to_be_bytes());
                     change(table, numbers.iter().copied(), value);
                     for key in numbers.into_iter().map(key) {
-                        let stored = value.map(|value| [&value[..], &checksum(Of::Recorded, &key, &value)].concat());
+                        let stored = value.map(|value| [&value[..], &checksum(Of::Recorded, [&key, &value])].concat());
                         match stored {
                             Some(stored) => drop(expected.insert(key, stored)),
                             None => drop(expected.remove(&key)),

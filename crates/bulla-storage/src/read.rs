@@ -6,6 +6,7 @@ use bulla_ledger::{
 use bulla_sealing::{Checkpoint, Header, KIND_CONFIG, KIND_HEADER, SignedNote};
 use uuid::Uuid;
 
+use crate::changed_rows::PriorAt;
 use crate::error::StorageError;
 use crate::ledger::{Ledger, State};
 use crate::manifest::{ManifestRow, block_of_leaf, block_of_table};
@@ -14,7 +15,7 @@ use crate::seal::same_tree;
 use crate::seal_rows::read_seal;
 use crate::states::stored_header;
 use crate::stored::{Blocks, PriorRow, decode_record};
-use crate::table::{PriorAt, RecordTable};
+use crate::table::RecordTable;
 use crate::view::{BlockView, Entry, RecordView, TableState, TableView};
 
 impl Ledger {
@@ -280,7 +281,7 @@ impl State {
 
     fn find(&self, blocks: &Blocks, record_id: RecordId) -> Result<Option<PriorRow>, StorageError> {
         for table in self.tables() {
-            match table.rows.priors.get(&record_id) {
+            match table.rows.prior(record_id) {
                 Some(PriorAt::Leaf(leaf_index)) => return Ok(Some(PriorRow::Leaf(*leaf_index))),
                 Some(PriorAt::Refused(place)) => {
                     return Ok(Some(PriorRow::Refused(table.height, table.refused[*place].clone())));

@@ -1,29 +1,40 @@
 //! Facts that were looked up lately: most requests are about what others were about a moment ago.
 
 use std::cell::RefCell;
-use std::collections::HashMap;
-use std::hash::Hash;
 
-use bulla_ledger::{Asset, AssetId, Class, ClassId, Party, PartyId, Position, Prior, RecordId, Source, Subject};
+use bulla_ledger::{
+    Asset, AssetId, Class, ClassId, Party, PartyId, Position, Prior, RecordId, Row, Source, Subject, Transfer,
+};
 
+use crate::changed_rows::{ChangedRows, Keyed, TOGETHER};
 use crate::error::StorageError;
 use crate::layers::Base;
-use crate::table::ChangedRows;
 
 /// Rows as the last closed table left them, those that were asked for lately.
 #[derive(Debug, Default)]
 pub(crate) struct Recent {
-    assets: Generations<AssetId, Asset>,
-    positions: Generations<(AssetId, PartyId), Position>,
-    parties: Generations<PartyId, Party>,
+    assets: Kept<Asset>,
+    positions: Kept<Position>,
+    parties: Kept<Party>,
 }
 
 impl Recent {
     /// A table closes that changed these rows.
     pub(crate) fn close(&mut self, rows: &ChangedRows) {
-        rows.assets.iter().for_each(|(key, asset)| self.assets.put(*key, *asset));
-        rows.positions.iter().for_each(|(key, position)| self.positions.put(*key, *position));
-        rows.parties.iter().for_each(|(key, party)| self.parties.put(*key, *party));
+        self.assets.put_all(rows.assets.rows());
+        self.positions.put_all(rows.positions.rows());
+        self.parties.put_all(rows.parties.rows());
+    }
+
+    /// As [`ChangedRows::fetch`].
+    pub(crate) fn fetch<'a>(&self, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
+        // Where there are few, a table soon has them all itself.
+        if self.positions.rows.rows().len() > FEW_POSITIONS {
+            self.positions.rows.fetch_positions(transfers.clone());
+        }
+        let unique = transfers.filter(|transfer| !transfer.quantity_asset);
+        self.assets.rows.fetch(unique.clone().map(|transfer| transfer.asset_id));
+        self.parties.rows.fetch(unique.map(|transfer| transfer.to));
     }
 }
 
@@ -35,20 +46,21 @@ pub(crate) struct Known<'a, B> {
 
 impl<B> Known<'_, B> {
     /// A row that is kept, or else found below and kept from now on.
-    fn row<K: Copy + Eq + Hash, V: Copy>(
+    #[inline]
+    fn row<V: Row>(
         &self,
-        key: K,
-        kept: impl Fn(&mut Recent) -> &mut Generations<K, V>,
+        key: V::Key,
+        kept: impl Fn(&mut Recent) -> &mut Kept<V>,
         below: impl FnOnce() -> Result<Option<V>, StorageError>,
     ) -> Result<Option<V>, StorageError> {
         let mut recent = self.recent.borrow_mut();
         let kept = kept(&mut recent);
-        if let Some(row) = kept.get(key) {
-            return Ok(Some(row));
+        if let Some(row) = kept.rows.get(key) {
+            return Ok(Some(*row));
         }
         let found = below()?;
         if let Some(row) = found {
-            kept.put(key, row);
+            kept.put(row);
         }
         Ok(found)
     }
@@ -65,14 +77,17 @@ impl<B: Base> Source for Known<'_, B> {
         self.below.subject(record_id)
     }
 
+    #[inline]
     fn asset(&self, asset_id: AssetId) -> Result<Option<Asset>, StorageError> {
         self.row(asset_id, |recent| &mut recent.assets, || self.below.asset(asset_id))
     }
 
+    #[inline]
     fn position(&self, asset_id: AssetId, party_id: PartyId) -> Result<Option<Position>, StorageError> {
         self.row((asset_id, party_id), |recent| &mut recent.positions, || self.below.position(asset_id, party_id))
     }
 
+    #[inline]
     fn party(&self, party_id: PartyId) -> Result<Option<Party>, StorageError> {
         self.row(party_id, |recent| &mut recent.parties, || self.below.party(party_id))
     }
@@ -83,67 +98,59 @@ impl<B: Base> Source for Known<'_, B> {
 }
 
 impl<B: Base> Base for Known<'_, B> {
+    #[inline]
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
         self.below.is_spent(record_id)
     }
 }
 
-/// Rows in two halves: when the younger one is full, it takes the place of the older one, which is forgotten. What is
-/// asked for moves to the younger one and stays.
+/// At most `MAX` rows. Then a new one takes the place of the one that came first, and if that is still asked for it is looked
+/// up once more: cheaper than noting for each when it was last asked for.
 #[derive(Debug)]
-struct Generations<K, V> {
-    young: HashMap<K, V, foldhash::fast::RandomState>,
-    old: HashMap<K, V, foldhash::fast::RandomState>,
+struct Kept<T, const MAX: usize = ROWS_MAX> {
+    rows: Keyed<T>,
+    oldest: u32,
 }
 
-impl<K: Copy + Eq + Hash, V: Copy> Generations<K, V> {
-    fn get(&mut self, key: K) -> Option<V> {
-        if let Some(row) = self.young.get(&key) {
-            return Some(*row);
+impl<T: Row, const MAX: usize> Kept<T, MAX> {
+    fn put_all(&mut self, rows: &[T]) {
+        for rows in rows.chunks(TOGETHER) {
+            self.rows.fetch(rows.iter().map(T::key));
+            rows.iter().for_each(|row| self.put(*row));
         }
-        let row = self.old.remove(&key)?;
-        self.put(key, row);
-        Some(row)
     }
 
-    fn put(&mut self, key: K, row: V) {
-        if self.young.len() >= YOUNG_MAX {
-            std::mem::swap(&mut self.young, &mut self.old);
-            self.young.clear();
+    fn put(&mut self, row: T) {
+        if self.rows.rows().len() < MAX || self.rows.get(row.key()).is_some() {
+            self.rows.put(row);
+        } else {
+            self.rows.put_at(self.oldest, row);
+            self.oldest = (self.oldest + 1) % MAX as u32;
         }
-        self.young.insert(key, row);
     }
 }
 
-impl<K, V> Default for Generations<K, V> {
+impl<T, const MAX: usize> Default for Kept<T, MAX> {
     fn default() -> Self {
-        Self { young: HashMap::default(), old: HashMap::default() }
+        Self { rows: Keyed::default(), oldest: 0 }
     }
 }
 
-/// Rows in each half: as many as fill 2^20 places of a hash table. Some 230 MiB for assets, when there are that many.
-const YOUNG_MAX: usize = 7 << 17;
+const FEW_POSITIONS: usize = 1 << 15;
+/// Of each kind: 224 MiB for assets, when there are that many.
+const ROWS_MAX: usize = 1 << 21;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn what_is_asked_for_stays_and_what_is_changed_is_never_seen_as_it_was() {
-        let mut rows = Generations::default();
-        rows.put(0, 'a');
-        rows.put(1, 'a');
-        for key in 2..3 * YOUNG_MAX {
-            rows.put(key, 'x');
-            if key % 1_000 == 0 {
-                assert_eq!(rows.get(0), Some('a'), "after {key}");
-            }
-        }
-        assert_eq!(rows.get(1), None, "nobody asked");
-        rows.put(0, 'b');
-        for key in 0..YOUNG_MAX - 1 {
-            rows.put(10_000_000 + key, 'x');
-        }
-        assert_eq!(rows.get(0), Some('b'));
+    fn the_oldest_rows_give_way_and_what_is_changed_is_never_seen_as_it_was() {
+        let party = |(id, leaf_index)| Party { party_id: PartyId::from_bytes([id; 16]), leaf_index };
+        let mut kept = Kept::<Party, 3>::default();
+        kept.put_all(&[(1, 0), (2, 0), (3, 0), (3, 1), (4, 0), (1, 1)].map(party));
+        assert_eq!(kept.rows.least(9, |_| true), [(1, 1), (3, 1), (4, 0)].map(party));
+        kept.put_all(&[(5, 0), (6, 0)].map(party));
+        assert_eq!(kept.rows.least(9, |_| true), [(1, 1), (5, 0), (6, 0)].map(party));
     }
 }

@@ -4,17 +4,14 @@
 //! row already, or the next one of its chain (Mohan et al., ARIES, 1992). Whether what comes out is what was signed, the
 //! state root of the last block tells: see `states.rs`.
 
-use std::hash::Hash;
+use bulla_ledger::{Act, Asset, AssetId, PartyId, Position, Record, Row, Source, UndoError};
 
-use bulla_ledger::{Act, Asset, Position, Record, Source, UndoError};
-
+use crate::changed_rows::{ChangedRows, Keyed};
 use crate::error::StorageError;
-use crate::keyed::Keyed;
 use crate::manifest::{read_chain, read_redo_from};
 use crate::rows::Snapshot;
 use crate::stored::{Blocks, Stored};
-use crate::table::ChangedRows;
-use crate::unwritten::{Run, Unwritten, parties};
+use crate::unwritten::{Run, Unwritten};
 
 impl Snapshot {
     /// These rows, as redb has them, as of the last stored block.
@@ -32,7 +29,9 @@ impl Snapshot {
                 had_to_do.extend(parties(&record));
             }
         }
-        let run = Run::new(heights.start, &changed, had_to_do.into_iter());
+        let row = |asset_id| changed.assets.get(asset_id).expect("a record changes the row of its asset");
+        let parties = had_to_do.into_iter().map(|(party_id, asset_id)| (party_id, row(asset_id)));
+        let run = Run::new(heights.start, &changed, parties);
         Ok(self.with(Unwritten::only(run)))
     }
 }
@@ -45,7 +44,8 @@ fn redo(record: &Record, changed: &mut ChangedRows, stored: &Stored<'_, Snapshot
         StorageError::corrupt(format!("a row of asset {asset_id} before leaf {}", record.leaf_index), error.to_string())
     };
     if !transfer.quantity_asset || transfer.act == Act::Register {
-        changed.assets.redo(
+        redo_row(
+            &mut changed.assets,
             asset_id,
             || stored.asset(asset_id),
             |asset| asset.last_leaf >= record.leaf_index,
@@ -53,7 +53,8 @@ fn redo(record: &Record, changed: &mut ChangedRows, stored: &Stored<'_, Snapshot
         )?;
     }
     for party_id in transfer.positions_touched().into_iter().flatten() {
-        changed.positions.redo(
+        redo_row(
+            &mut changed.positions,
             (asset_id, party_id),
             || stored.position(asset_id, party_id),
             |position| position.last_leaf >= record.leaf_index,
@@ -63,24 +64,32 @@ fn redo(record: &Record, changed: &mut ChangedRows, stored: &Stored<'_, Snapshot
     Ok(())
 }
 
-impl<K: Copy + Ord + Hash, V: Copy> Keyed<K, V> {
-    /// Makes a row what it was after a record, unless it `has` that one already.
-    fn redo(
-        &mut self,
-        key: K,
-        stored: impl FnOnce() -> Result<Option<V>, StorageError>,
-        has: impl FnOnce(&V) -> bool,
-        after: impl FnOnce(Option<&V>) -> Result<V, StorageError>,
-    ) -> Result<(), StorageError> {
-        let before = match self.get(&key) {
-            Some(row) => Some(*row),
-            None => stored()?,
-        };
-        let row = match before {
-            Some(row) if has(&row) => row,
-            before => after(before.as_ref())?,
-        };
-        self.insert(key, row);
-        Ok(())
-    }
+/// Makes a row what it was after a record, unless it `has` that one already.
+fn redo_row<V: Row>(
+    rows: &mut Keyed<V>,
+    key: V::Key,
+    stored: impl FnOnce() -> Result<Option<V>, StorageError>,
+    has: impl FnOnce(&V) -> bool,
+    after: impl FnOnce(Option<&V>) -> Result<V, StorageError>,
+) -> Result<(), StorageError> {
+    let before = match rows.get(key) {
+        Some(row) => Some(*row),
+        None => stored()?,
+    };
+    let row = match before {
+        Some(row) if has(&row) => row,
+        before => after(before.as_ref())?,
+    };
+    rows.put(row);
+    Ok(())
+}
+
+/// Who may have had to do with a unique asset before a record, or after it.
+fn parties(record: &Record) -> impl Iterator<Item = (PartyId, AssetId)> + use<> {
+    let transfer = record.transfer;
+    let asset_id = transfer.asset().filter(|_| !transfer.quantity_asset);
+    // A registration names its class there.
+    let from = (transfer.act != Act::Register).then_some(transfer.from);
+    let parties = [from, Some(transfer.to)].into_iter().flatten().filter(|party_id| !party_id.is_nil());
+    asset_id.into_iter().flat_map(move |asset_id| parties.clone().map(move |party_id| (party_id, asset_id)))
 }

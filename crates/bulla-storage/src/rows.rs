@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use itertools::{Either, EitherOrBoth, Itertools};
 use redb::{
@@ -277,19 +278,21 @@ pub(crate) fn borrowed(range: &(Bound<Vec<u8>>, Bound<Vec<u8>>)) -> (Bound<&[u8]
 pub(crate) fn summed(of: Of, key: &[u8], value: &[u8]) -> Vec<u8> {
     let mut stored = Vec::with_capacity(value.len() + 4);
     stored.extend_from_slice(value);
-    stored.extend_from_slice(&checksum(of, key, value));
+    stored.extend_from_slice(&checksum(of, [key, value]));
     stored
 }
 
 /// The value in what is stored; `None` when its checksum does not fit.
 pub(crate) fn unsummed<'a>(of: Of, key: &[u8], stored: &'a [u8]) -> Option<&'a [u8]> {
     let (value, sum) = stored.split_last_chunk()?;
-    (*sum == checksum(of, key, value)).then_some(value)
+    (*sum == checksum(of, [key, value])).then_some(value)
 }
 
-pub(crate) fn checksum(of: Of, key: &[u8], value: &[u8]) -> [u8; 4] {
-    let sum = crc32c::crc32c(of.name().as_bytes());
-    crc32c::crc32c_append(crc32c::crc32c_append(sum, key), value).to_be_bytes()
+/// CRC-32C of the table's name, the key and the value, in however many parts those two come.
+pub(crate) fn checksum<const N: usize>(of: Of, parts: [&[u8]; N]) -> [u8; 4] {
+    static OF_NAMES: LazyLock<[u32; Of::ALL.len()]> =
+        LazyLock::new(|| Of::ALL.map(|of| crc32c::crc32c(of.name().as_bytes())));
+    parts.into_iter().fold(OF_NAMES[of as usize], crc32c::crc32c_append).to_be_bytes()
 }
 
 pub(crate) fn hex(bytes: &[u8]) -> String {

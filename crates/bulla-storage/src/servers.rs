@@ -90,7 +90,7 @@ impl Ledger {
             Ok(config) => {
                 let charter = Arc::new(before.under(config));
                 state.open.push_leaf(&charter.config_leaf, 0);
-                state.chain.absorb(&state.open);
+                state.chain.absorb(&mut state.open);
                 state.seals.seal_complete(&charter);
                 self.set_charter(charter);
                 ServersOutcome::Changed { sealed: state.seals.sealed_height }

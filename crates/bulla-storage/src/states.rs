@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use bulla_ledger::{Asset, AssetId, PartyId, Position, Record, Source, State};
 use bulla_sealing::{Before, Hash, Header, MapProof, StateMap, state_changes, state_keys};
 
+use crate::changed_rows::ChangedRows;
 use crate::error::StorageError;
 use crate::manifest::ManifestRow;
 use crate::rows::Rows;
 use crate::stored::Stored;
-use crate::table::ChangedRows;
 use crate::tables::Of;
 
 /// The map of all states, and as it was after each of the newest blocks: proofs are given as of the last one that is
@@ -119,14 +119,13 @@ impl States {
 
 /// Keys and values of the states that these rows are, in the order of the keys.
 pub(crate) fn changed(rows: &ChangedRows) -> Vec<(Hash, Hash)> {
-    let unique = rows.assets.iter().filter_map(|(_, asset)| State::of_asset(asset));
-    let positions = rows.positions.iter().map(|(_, position)| State::Position(*position));
-    in_order(unique.chain(positions).collect())
+    let unique = rows.assets.rows().iter().filter_map(State::of_asset);
+    in_order(unique.chain(rows.positions.rows().iter().copied().map(State::Position)))
 }
 
 /// Keys and values of these states, in the order of the keys.
-fn in_order(states: Vec<State>) -> Vec<(Hash, Hash)> {
-    state_changes(&state_keys(states.iter().map(State::name)), states.iter().map(State::encode))
+fn in_order(states: impl Iterator<Item = State> + Clone) -> Vec<(Hash, Hash)> {
+    state_changes(&state_keys(states.clone().map(|state| state.name())), states.map(|state| state.bytes()))
 }
 
 /// The header of a stored block.
@@ -170,7 +169,7 @@ impl Undone {
                 self.states.insert(chain, earlier);
             }
         }
-        Ok(in_order(states))
+        Ok(in_order(states.iter().copied()))
     }
 
     fn state<R: Rows>(&self, stored: &Stored<'_, R>, chain: Chain) -> Result<Option<State>, StorageError> {
@@ -203,7 +202,7 @@ impl Undone {
             add((position.asset_id, Some(position.party_id)), State::Position(position));
             Ok(())
         })?;
-        let values = in_order(states);
+        let values = in_order(states.iter().copied());
         match values.windows(2).all(|pair| pair[0].0 < pair[1].0) {
             true => Ok(values),
             false => {

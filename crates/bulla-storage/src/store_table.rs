@@ -3,21 +3,21 @@
 use std::sync::Arc;
 
 use bulla_ledger::{NO_LEAF, RecordId};
-use bulla_sealing::{Checkpoint, Hash, HashSource, Header};
+use bulla_sealing::{Checkpoint, Hash, Header};
 
 use crate::block_file::{BlockParts, FileSum};
 use crate::chain::Charter;
+use crate::changed_rows::{PriorAt, Spent};
 use crate::changes::Changes;
 use crate::erasure::put_erased;
 use crate::error::StorageError;
 use crate::ledger::Ledger;
 use crate::manifest::{ManifestRow, put_durable};
-use crate::proven::KEPT_LEVELS;
 use crate::refused::Refused;
 use crate::seal_rows::put_seal_changes;
 use crate::states::changed;
-use crate::stored::{Blocks, PriorRow, Stored, subtree_key};
-use crate::table::{ClosedTable, Closing, PriorAt, RecordTable};
+use crate::stored::{PriorRow, Stored, subtree_key};
+use crate::table::{ClosedTable, Closing, RecordTable};
 use crate::tables::Of;
 use crate::unwritten::Run;
 
@@ -44,13 +44,14 @@ impl Ledger {
         let header = state.chain.close(&charter, &mut state.open, state_root, closed_us, raft_term, raft_index);
         let lowest_kept = kept.into_iter().min().unwrap_or(u64::MAX);
         states.forget_below(state.provable_height().map(|provable| provable.min(lowest_kept)));
-        let next = state.chain.open_table(&charter);
+        let mut next = state.chain.open_table(&charter);
+        next.reserve_like(&state.open);
         let chain = state.chain.clone();
-        state.chain.absorb(&next);
+        state.chain.absorb(&mut next);
         let checkpoint = chain.checkpoint(&charter);
         let seal_changes = state.seals.close(&header, &checkpoint);
         let table = std::mem::replace(&mut state.open, next);
-        let newest = table.rows.priors.iter().map(|(record_id, _)| *record_id).max();
+        let newest = table.rows.priors.rows().iter().map(|spent| spent.record_id).max();
         let closed = Arc::new(ClosedTable { table, newest, header, checkpoint, chain, replay_from, seal_changes });
         state.unstored.push_back(Arc::clone(&closed));
         Some(closed)
@@ -84,7 +85,7 @@ impl Ledger {
         let mut unwritten = self.state().snapshot.unwritten.clone();
         Changes::commit(&database, &self.path(), |changes| {
             for (table, file) in closed.iter().zip(files) {
-                put_block(changes, &self.blocks, &table.table, &table.header, table.checkpoint.root, file)?;
+                put_block(changes, &table.table, &table.header, table.checkpoint.root, file)?;
                 put_seal_changes(changes, &table.seal_changes)?;
             }
             unwritten.write_some(changes, closed.iter().map(|table| table.table.leaves.len()).sum())?;
@@ -121,14 +122,16 @@ impl Ledger {
             ManifestRow::read(&*snapshot, height)?.ok_or_else(|| StorageError::unknown(format!("block {height}")))?;
         let path = self.directory.block(height);
         let corrupt = |detail: &str| StorageError::corrupt(path.display().to_string(), detail);
-        let block = self.blocks.file(height)?.read_block()?;
-        let (header_hash, records) = block.leaves.hashes.split_last().ok_or_else(|| corrupt("it has no leaves"))?;
-        let header_leaf = block.leaves.iter().last().expect("there are leaves");
+        let file = self.blocks.file(height)?;
+        let hashes = file.hash_leaves()?;
+        let (header_hash, records) = hashes.split_last().ok_or_else(|| corrupt("it has no leaves"))?;
+        let header_leaf = file.leaf(file.end_leaf() - 1, *header_hash)?;
         let header =
-            Header::decode(header_leaf).map_err(|error| corrupt(&format!("its header does not decode: {error}")))?;
+            Header::decode(&header_leaf).map_err(|error| corrupt(&format!("its header does not decode: {error}")))?;
         let mut log = Stored { rows: &*snapshot, blocks: &self.blocks }.frontier(row.first_leaf)?;
-        log.extend(records);
-        let agrees = header.records_root == bulla_sealing::subtree_root(records)
+        let records = bulla_sealing::Run::new(row.first_leaf, records);
+        log.append(&records);
+        let agrees = header.records_root == records.root()
             && header.log_root == log.root()
             && header.height == height
             && header.first_leaf == row.first_leaf
@@ -151,10 +154,9 @@ pub(crate) fn parts<'a>(charter: &Charter, table: &'a RecordTable) -> BlockParts
     }
 }
 
-/// What `ledger.redb` says about a block itself, except seals and what [`Run`] has. The block file must be in its place.
+/// What `ledger.redb` says about a block itself, except seals and what [`Run`] has.
 pub(crate) fn put_block(
     changes: &mut Changes<'_>,
-    blocks: &Blocks,
     table: &RecordTable,
     header: &Header,
     root: Hash,
@@ -169,47 +171,40 @@ pub(crate) fn put_block(
     for (opened, closed) in &table.rows.incidents {
         changes.put(Of::Incidents, &opened.to_be_bytes(), &closed.unwrap_or(NO_LEAF).to_be_bytes())?;
     }
-    for (party_id, party) in table.rows.parties.in_order() {
-        changes.put(Of::Parties, party_id.as_bytes(), &party.encode())?;
+    for party in table.rows.parties.least(usize::MAX, |_| true) {
+        changes.put(Of::Parties, party.party_id.as_bytes(), &party.encode())?;
     }
-    for (class_id, class) in table.rows.classes.in_order() {
-        changes.put(Of::Classes, class_id.as_bytes(), &class.encode())?;
+    for class in table.rows.classes.least(usize::MAX, |_| true) {
+        changes.put(Of::Classes, class.class_id.as_bytes(), &class.encode())?;
     }
-    put_subtrees(changes, blocks, header)
+    table
+        .subtrees
+        .iter()
+        .try_for_each(|(level, number, root)| changes.put(Of::Subtrees, &subtree_key(*level, *number), &root.0))
 }
 
 fn put_priors(changes: &mut Changes<'_>, table: &RecordTable) -> Result<(), StorageError> {
-    let (mut recorded, mut refused) = (Vec::with_capacity(table.rows.priors.len()), Vec::new());
+    let (mut recorded, mut refused) = (Vec::with_capacity(table.rows.priors.rows().len()), Vec::new());
     for (record_id, row) in prior_rows(table) {
         match row {
             PriorRow::Leaf(leaf_index) => recorded.push((*record_id.as_bytes(), leaf_index.to_be_bytes())),
             PriorRow::Refused(..) => refused.push((*record_id.as_bytes(), row.value().1)),
         }
     }
-    recorded.sort_unstable();
+    // Ids in order of time came in long stretches that are sorted already, which this finds.
+    recorded.sort_by_key(|(record_id, _)| u128::from_be_bytes(*record_id));
     refused.sort_unstable();
     changes.put_all(Of::Recorded, &recorded)?;
     changes.put_all(Of::Refused, &refused)
 }
 
-/// What became of the record ids that were new in a table, in no order.
+/// What became of the record ids that were new in a table, in the order in which they came.
 pub(crate) fn prior_rows(table: &RecordTable) -> impl Iterator<Item = (RecordId, PriorRow)> {
-    table.rows.priors.iter().map(|(record_id, prior)| {
-        let row = match prior {
+    table.rows.priors.rows().iter().map(|Spent { record_id, at }| {
+        let row = match at {
             PriorAt::Leaf(leaf_index) => PriorRow::Leaf(*leaf_index),
             PriorAt::Refused(place) => PriorRow::Refused(table.height, Refused::clone(&table.refused[*place])),
         };
         (*record_id, row)
     })
-}
-
-/// Keeps the roots of the subtrees that this block completed, lowest level first: each is made of those below it.
-pub(crate) fn put_subtrees(changes: &mut Changes<'_>, blocks: &Blocks, header: &Header) -> Result<(), StorageError> {
-    for level in KEPT_LEVELS {
-        for index in header.first_leaf >> level..(header.leaf_index + 1) >> level {
-            let root = Stored { rows: changes, blocks }.subtree(level, index)?;
-            changes.put(Of::Subtrees, &subtree_key(level, index), &root.0)?;
-        }
-    }
-    Ok(())
 }

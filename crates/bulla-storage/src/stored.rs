@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use bulla_ledger::{
     Asset, AssetId, Class, ClassId, DecodeError, NO_LEAF, Party, PartyId, Payload, Position, Prior, Record, RecordId,
-    Source, Subject,
+    Row, Source, Subject,
 };
 use bulla_sealing::{Frontier, Hash, HashSource, perfect_subtrees};
 use uuid::Uuid;
@@ -18,6 +18,7 @@ use crate::proven::ProvenTiles;
 use crate::refused::Refused;
 use crate::rows::Rows;
 use crate::sealed_log::SignedTiles;
+use crate::sorted::order;
 use crate::suspects::Suspects;
 use crate::tables::Of;
 
@@ -198,7 +199,7 @@ impl<R: Rows> Stored<'_, R> {
     /// Ids are advised to be in order of time, so a new one is above nearly all that there are, and is known to be new
     /// without looking.
     pub(crate) fn may_have(&self, record_id: RecordId) -> bool {
-        self.rows.last_record_id() >= Some(&record_id.as_bytes()[..])
+        self.rows.last_record_id().is_some_and(|last| order(last, record_id.as_bytes()).is_ge())
     }
 
     pub(crate) fn prior_row(&self, record_id: RecordId) -> Result<Option<PriorRow>, StorageError> {
@@ -241,14 +242,17 @@ impl<R: Rows> Stored<'_, R> {
         Ok(frontier)
     }
 
-    fn row<T>(
+    /// A row is kept in memory under the key that stands in it, so that must be the one that it was found by.
+    fn row<T: Row>(
         &self,
         of: Of,
-        key: &[u8],
+        (meant, key): (T::Key, &[u8]),
         decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
     ) -> Result<Option<T>, StorageError> {
-        match self.rows.get(of, key)? {
-            Some(bytes) => decode(&bytes).map(Some).map_err(|error| self.rows.corrupt_row(of, key, &error.to_string())),
+        match self.rows.get(of, key)?.map(|bytes| decode(&bytes)) {
+            Some(Ok(row)) if row.key() == meant => Ok(Some(row)),
+            Some(Ok(_)) => Err(self.rows.corrupt_row(of, key, "it is of something else")),
+            Some(Err(error)) => Err(self.rows.corrupt_row(of, key, &error.to_string())),
             None => Ok(None),
         }
     }
@@ -316,19 +320,20 @@ impl<R: Rows> Source for Stored<'_, R> {
     }
 
     fn asset(&self, asset_id: AssetId) -> Result<Option<Asset>, StorageError> {
-        self.row(Of::Assets, asset_id.as_bytes(), Asset::decode)
+        self.row(Of::Assets, (asset_id, asset_id.as_bytes()), Asset::decode)
     }
 
     fn position(&self, asset_id: AssetId, party_id: PartyId) -> Result<Option<Position>, StorageError> {
-        self.row(Of::Positions, &[*asset_id.as_bytes(), *party_id.as_bytes()].concat(), Position::decode)
+        let key = [*asset_id.as_bytes(), *party_id.as_bytes()];
+        self.row(Of::Positions, ((asset_id, party_id), key.as_flattened()), Position::decode)
     }
 
     fn party(&self, party_id: PartyId) -> Result<Option<Party>, StorageError> {
-        self.row(Of::Parties, party_id.as_bytes(), Party::decode)
+        self.row(Of::Parties, (party_id, party_id.as_bytes()), Party::decode)
     }
 
     fn class(&self, class_id: ClassId) -> Result<Option<Class>, StorageError> {
-        self.row(Of::Classes, class_id.as_bytes(), Class::decode)
+        self.row(Of::Classes, (class_id, class_id.as_bytes()), Class::decode)
     }
 }
 

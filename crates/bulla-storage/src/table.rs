@@ -2,14 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use bulla_ledger::{
-    Asset, AssetId, Class, ClassId, Effects, Party, PartyId, Payload, Position, RecordId, Rejection, Transfer,
-};
-use bulla_sealing::{Checkpoint, Header};
+use bulla_ledger::{Asset, Effects, PartyId, Payload, Record, RecordId, Rejection, Transfer};
+use bulla_sealing::{Checkpoint, Hash, Header};
 use uuid::Uuid;
 
 use crate::chain::Chain;
-use crate::keyed::Keyed;
+use crate::changed_rows::{ChangedRows, Counts, PriorAt, Spent};
 use crate::leaves::Leaves;
 use crate::refused::Refused;
 use crate::seal::SealChange;
@@ -91,51 +89,28 @@ pub(crate) struct RecordTable {
     pub(crate) payloads: BTreeMap<u64, Payload>,
     payload_bytes: usize,
     pub(crate) rows: ChangedRows,
+    /// For each row of an asset, its owner and holder before this table; the first ones, if it was registered here.
+    pub(crate) was_with: Vec<[PartyId; 2]>,
+    /// Level, number and root of the subtrees of the log that its leaves completed, of the levels that are kept.
+    pub(crate) subtrees: Vec<(u8, u64, Hash)>,
     /// Whether it came upon bytes that are to be destroyed.
     pub(crate) shred: bool,
     undo: Vec<Undo>,
-}
-
-/// Rows as the last record of a table left them.
-#[derive(Debug, Default)]
-pub(crate) struct ChangedRows {
-    pub(crate) assets: Keyed<AssetId, Asset>,
-    pub(crate) positions: Keyed<(AssetId, PartyId), Position>,
-    pub(crate) parties: Keyed<PartyId, Party>,
-    pub(crate) classes: Keyed<ClassId, Class>,
-    pub(crate) priors: Keyed<RecordId, PriorAt>,
-    /// Records whose payloads were erased -> the notices that say so.
-    pub(crate) erased: BTreeMap<u64, u64>,
-    /// Records that opened incidents -> the ones that closed them.
-    pub(crate) incidents: BTreeMap<u64, Option<u64>>,
-}
-
-/// Where a table keeps what became of a record id.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PriorAt {
-    /// Recorded at this leaf index.
-    Leaf(u64),
-    /// Refused; its place in [`RecordTable::refused`].
-    Refused(usize),
 }
 
 /// A point that a table can go back to.
 pub(crate) struct Mark {
     leaves: usize,
     refused: usize,
+    rows: Counts,
     undo: usize,
     first_us: Option<u64>,
     payload_bytes: usize,
 }
 
-/// How one row was before a record changed it.
+/// How something was before a record changed it, where the record does not tell.
 #[derive(Debug)]
 enum Undo {
-    Asset(AssetId, Option<Asset>),
-    Position((AssetId, PartyId), Option<Position>),
-    Party(PartyId),
-    Class(ClassId),
-    Prior(RecordId),
     Payload(u64, Option<Payload>),
     Erased(u64),
     Incident(u64, Option<Option<u64>>),
@@ -154,9 +129,17 @@ impl RecordTable {
             payloads: BTreeMap::new(),
             payload_bytes: 0,
             rows: ChangedRows::default(),
+            was_with: Vec::new(),
+            subtrees: Vec::new(),
             shred: false,
             undo: Vec::new(),
         }
+    }
+
+    /// Makes room for as much as the table before it took: growing would copy all of it once more.
+    pub(crate) fn reserve_like(&mut self, before: &Self) {
+        self.leaves.reserve_like(&before.leaves);
+        self.rows.reserve(before.rows.counts());
     }
 
     pub(crate) fn next_leaf(&self) -> u64 {
@@ -200,20 +183,18 @@ impl RecordTable {
         self.first_us.get_or_insert(record.time_us);
         self.put_prior(record.transfer.record_id, PriorAt::Leaf(record.leaf_index));
         if let Some(asset) = asset {
-            self.put_asset(*asset);
+            self.put_asset(*asset, &record.transfer);
         }
         for position in positions.iter().flatten() {
-            self.put_position(*position);
+            self.rows.positions.put(*position);
         }
         if let Some(party) = party {
-            let before = self.rows.parties.insert(party.party_id, *party);
+            let before = self.rows.parties.put(*party);
             assert!(before.is_none(), "a party is enrolled once");
-            self.undo.push(Undo::Party(party.party_id));
         }
         if let Some(class) = class {
-            let before = self.rows.classes.insert(class.class_id, *class);
+            let before = self.rows.classes.put(*class);
             assert!(before.is_none(), "a class is defined once");
-            self.undo.push(Undo::Class(class.class_id));
         }
         if let Some(payload) = payload {
             self.payload_bytes += payload.salt.len() + payload.bytes.len();
@@ -243,6 +224,7 @@ impl RecordTable {
         Mark {
             leaves: self.leaves.ends.len(),
             refused: self.refused.len(),
+            rows: self.rows.counts(),
             undo: self.undo.len(),
             first_us: self.first_us,
             payload_bytes: self.payload_bytes,
@@ -251,17 +233,15 @@ impl RecordTable {
 
     /// Undoes everything since `mark`.
     pub(crate) fn roll_back(&mut self, mark: &Mark) {
+        let since = self.leaves.iter_from(mark.leaves as u64).rev();
+        self.rows.roll_back(mark.rows, since.map(|leaf| Record::decode(leaf).expect("it was just laid out")));
+        self.was_with.truncate(self.rows.assets.rows().len());
         self.leaves.truncate(mark.leaves);
         self.refused.truncate(mark.refused);
         self.first_us = mark.first_us;
         self.payload_bytes = mark.payload_bytes;
         for undo in self.undo.drain(mark.undo..).rev() {
             match undo {
-                Undo::Asset(key, before) => self.rows.assets.put_back(key, before),
-                Undo::Position(key, before) => self.rows.positions.put_back(key, before),
-                Undo::Party(key) => self.rows.parties.put_back(key, None),
-                Undo::Class(key) => self.rows.classes.put_back(key, None),
-                Undo::Prior(key) => self.rows.priors.put_back(key, None),
                 Undo::Payload(key, before) => put_back(&mut self.payloads, key, before),
                 Undo::Erased(key) => put_back(&mut self.rows.erased, key, None),
                 Undo::Incident(key, before) => put_back(&mut self.rows.incidents, key, before),
@@ -274,15 +254,12 @@ impl RecordTable {
         self.undo.clear();
     }
 
-    fn put_asset(&mut self, asset: Asset) {
-        let before = self.rows.assets.insert(asset.asset_id, asset);
-        self.undo.push(Undo::Asset(asset.asset_id, before));
-    }
-
-    fn put_position(&mut self, position: Position) {
-        let key = (position.asset_id, position.party_id);
-        let before = self.rows.positions.insert(key, position);
-        self.undo.push(Undo::Position(key, before));
+    #[inline]
+    fn put_asset(&mut self, asset: Asset, by: &Transfer) {
+        if self.rows.assets.put(asset).is_none() {
+            let before = |has_moved, now| if has_moved { by.from } else { now };
+            self.was_with.push([before(by.moves_title, asset.owner), before(by.moves_custody, asset.holder)]);
+        }
     }
 
     /// A payload of this very table goes at once: it is never written down.
@@ -303,10 +280,10 @@ impl RecordTable {
         self.undo.push(Undo::Incident(opened, before));
     }
 
+    #[inline]
     fn put_prior(&mut self, record_id: RecordId, at: PriorAt) {
-        let before = self.rows.priors.insert(record_id, at);
+        let before = self.rows.priors.put(Spent { record_id, at });
         assert!(before.is_none(), "a record id is used once");
-        self.undo.push(Undo::Prior(record_id));
     }
 }
 

@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use bulla_ledger::{Asset, AssetId, PartyId, Record, RecordId, Transfer};
-use bulla_sealing::{Frontier, Hash, Header, subtree_root, table_id};
+use bulla_sealing::{Frontier, Hash, HashSource, Header, subtree_root, table_id};
 use redb::Database;
 
 use crate::block_file::{Block, BlockFile, BlockParts, FileSum};
@@ -19,11 +19,11 @@ use crate::guard::{Guard, SignedTree};
 use crate::identity;
 use crate::leaves::Leaves;
 use crate::manifest::{ManifestRow, block_of_leaf};
+use crate::proven::KEPT_LEVELS;
 use crate::rows::{Rows, Snapshot};
 use crate::seal_rows::read_sealed_height;
 use crate::store::{open, segments};
-use crate::store_table::put_subtrees;
-use crate::stored::{Blocks, PriorRow, Stored};
+use crate::stored::{Blocks, PriorRow, Stored, subtree_key};
 use crate::tables::Of;
 
 /// What was changed.
@@ -283,3 +283,14 @@ fn write_block(block: &Block, path: &DiskPath) -> Result<FileSum, StorageError> 
 
 const CACHE_BYTES: usize = 16 << 20;
 const OPEN_BLOCKS_MAX: usize = 4;
+
+/// Keeps the roots of the subtrees that this block completed, lowest level first: each is made of those below it.
+fn put_subtrees(changes: &mut Changes<'_>, blocks: &Blocks, header: &Header) -> Result<(), StorageError> {
+    for level in KEPT_LEVELS {
+        for index in header.first_leaf >> level..(header.leaf_index + 1) >> level {
+            let root = Stored { rows: changes, blocks }.subtree(level, index)?;
+            changes.put(Of::Subtrees, &subtree_key(level, index), &root.0)?;
+        }
+    }
+    Ok(())
+}

@@ -13,14 +13,14 @@ use std::iter::{empty, once, repeat};
 use std::ops::{Bound, Range};
 use std::sync::Arc;
 
-use bulla_ledger::{Act, Asset, AssetId, PartyId, Position, Record};
-use itertools::Itertools;
+use bulla_ledger::{Asset, PartyId, Position};
 
+use crate::changed_rows::ChangedRows;
 use crate::changes::Changes;
 use crate::error::StorageError;
 use crate::rows::ALL;
 use crate::sorted::{Sorted, Value, laid_over};
-use crate::table::{ChangedRows, RecordTable};
+use crate::table::RecordTable;
 use crate::tables::Of;
 
 /// What is so of some rows, where redb may say what was so before. Cheap to clone.
@@ -119,37 +119,43 @@ impl Unwritten {
 impl Run {
     /// What a table changed.
     pub(crate) fn of(table: &RecordTable) -> Self {
-        let records = table.leaves.iter().filter_map(|leaf| Record::decode(leaf).ok());
-        Self::new(table.height, &table.rows, records.flat_map(|record| parties(&record)))
+        // Whoever got an asset and gave it away within the table has no row, and gets none.
+        let mut parties = Vec::with_capacity(2 * table.was_with.len());
+        for (asset, [owner, holder]) in table.rows.assets.rows().iter().zip(&table.was_with) {
+            let all = [*owner, *holder, asset.owner, asset.holder];
+            let each_once = (0..all.len()).filter(|at| !all[*at].is_nil() && !all[..*at].contains(&all[*at]));
+            parties.extend(each_once.map(|at| (all[at], asset)));
+        }
+        Self::new(table.height, &table.rows, parties.into_iter())
     }
 
     /// Rows as they are since the block of `first_height`, and who has had to do with which unique asset since.
-    pub(crate) fn new(
+    pub(crate) fn new<'a>(
         first_height: u64,
         changed: &ChangedRows,
-        parties: impl Iterator<Item = (PartyId, AssetId)>,
+        parties: impl Iterator<Item = (PartyId, &'a Asset)>,
     ) -> Self {
-        let assets = changed.assets.iter().map(|(asset_id, asset)| (*asset_id.as_bytes(), asset.encode()));
-        let positions = changed.positions.iter();
-        let positions = positions
-            .map(|((asset_id, party_id), row)| (joined(asset_id.as_bytes(), party_id.as_bytes()), row.encode()));
-        let unique = parties.map(|(party_id, asset_id)| {
-            let asset = changed.assets.get(&asset_id).expect("a record changes the row of its asset");
-            (party_id, asset_id, asset.is_with(party_id))
-        });
+        let (assets, positions) = (changed.assets.rows(), changed.positions.rows());
+        let unique = parties.map(|(party_id, asset)| (party_id, asset.asset_id, asset.is_with(party_id)));
         // Who keeps a unique asset that is no more is in its row alone.
-        let retired = changed.assets.iter().filter(|(_, asset)| asset.retired);
-        let retired = retired.flat_map(|(id, asset)| [(asset.owner, *id, false), (asset.holder, *id, false)]);
-        let units = changed.positions.iter().filter(|((_, party_id), _)| !party_id.is_nil());
-        let units = units.map(|((asset_id, party_id), row)| (*party_id, *asset_id, row.has_units()));
-        let holdings = unique.chain(retired).chain(units);
-        let holdings =
-            holdings.map(|(party_id, asset_id, holds)| (joined(party_id.as_bytes(), asset_id.as_bytes()), holds));
+        let retired = assets.iter().filter(|asset| asset.retired);
+        let retired = retired.flat_map(|row| [row.owner, row.holder].map(|party_id| (party_id, row.asset_id, false)));
+        let units = positions.iter().filter(|row| !row.party_id.is_nil());
+        let units = units.map(|row| (row.party_id, row.asset_id, row.has_units()));
+        let holdings: Vec<_> = unique.chain(retired).chain(units).collect();
         Self {
             first_height,
-            assets: Sorted::new(assets.collect()),
-            positions: Sorted::new(positions.collect()),
-            holdings: Sorted::new(holdings.collect()),
+            assets: Sorted::new(assets, |row| *row.asset_id.as_bytes(), Asset::encode),
+            positions: Sorted::new(
+                positions,
+                |row| joined(row.asset_id.as_bytes(), row.party_id.as_bytes()),
+                Position::encode,
+            ),
+            holdings: Sorted::new(
+                &holdings,
+                |(party_id, asset_id, _)| joined(party_id.as_bytes(), asset_id.as_bytes()),
+                |(.., holds)| *holds,
+            ),
         }
     }
 
@@ -191,30 +197,17 @@ impl Run {
 
     /// Writes some of the rows: assets, then positions, then holdings, each in the order of the keys.
     fn write(&self, changes: &mut Changes<'_>, places: Range<usize>) -> Result<(), StorageError> {
-        let assets = self.assets.iter().map(|(key, value)| (Of::Assets, key, value));
-        let positions = self.positions.iter().map(|(key, value)| (Of::Positions, key, value));
-        let holdings = self.holdings.iter().map(|(key, value)| (Of::Holdings, key, value));
-        let rows = assets.chain(positions).chain(holdings).skip(places.start).take(places.len());
-        for (of, rows) in &rows.chunk_by(|(of, ..)| *of) {
-            changes.change(of, &rows.map(|(_, key, value)| (key, value)).collect::<Vec<_>>())?;
-        }
-        Ok(())
+        let behind = |rows: usize| places.start.saturating_sub(rows)..places.end.saturating_sub(rows);
+        changes.change(Of::Assets, &self.assets.at(behind(0)).collect::<Vec<_>>())?;
+        changes.change(Of::Positions, &self.positions.at(behind(self.assets.len())).collect::<Vec<_>>())?;
+        let holdings = self.holdings.at(behind(self.assets.len() + self.positions.len()));
+        changes.change(Of::Holdings, &holdings.collect::<Vec<_>>())
     }
 }
 
 /// All of these runs as one, the oldest first.
 fn merged(runs: impl DoubleEndedIterator<Item = Arc<Run>>) -> Option<Arc<Run>> {
     runs.rev().reduce(|newer, older| Arc::new(older.and(&newer)))
-}
-
-/// Who may have had to do with a unique asset before a record, or after it.
-pub(crate) fn parties(record: &Record) -> impl Iterator<Item = (PartyId, AssetId)> + use<> {
-    let transfer = record.transfer;
-    let asset_id = transfer.asset().filter(|_| !transfer.quantity_asset);
-    // A registration names its class there.
-    let from = (transfer.act != Act::Register).then_some(transfer.from);
-    let parties = [from, Some(transfer.to)].into_iter().flatten().filter(|party_id| !party_id.is_nil());
-    asset_id.into_iter().flat_map(move |asset_id| parties.clone().map(move |party_id| (party_id, asset_id)))
 }
 
 fn joined(first: &[u8; 16], second: &[u8; 16]) -> [u8; 32] {
@@ -234,6 +227,7 @@ const BLOCKS: u64 = 256;
 mod tests {
     use std::path::Path;
 
+    use bulla_ledger::AssetId;
     use redb::Builder;
     use redb::backends::InMemoryBackend;
 
@@ -254,7 +248,7 @@ mod tests {
                 // One party has more with every block, and another one comes with each.
                 let mut changed = ChangedRows::default();
                 for row in [position(255, height.into()), position(height, 9)] {
-                    changed.positions.insert((row.asset_id, row.party_id), row);
+                    changed.positions.put(row);
                 }
                 unwritten.add(Run::new(height.into(), &changed, empty()));
                 unwritten.write_when(10, changes)?;

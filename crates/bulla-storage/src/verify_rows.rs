@@ -5,6 +5,7 @@ use bulla_sealing::Attestation;
 
 use crate::block_file::Block;
 use crate::chain::Charter;
+use crate::changed_rows::PriorAt;
 use crate::error::StorageError;
 use crate::layers::Memory;
 use crate::manifest::ManifestRow;
@@ -14,7 +15,7 @@ use crate::seal::checkpoint_of;
 use crate::seal_rows::read_seal;
 use crate::store_table::prior_rows;
 use crate::stored::{Blocks, Stored, subtree_key};
-use crate::table::{PriorAt, RecordTable};
+use crate::table::RecordTable;
 use crate::tables::Of;
 
 /// The rows as of one moment, held against the blocks as these come.
@@ -95,29 +96,29 @@ impl<'a> RowAudit<'a> {
     /// After the last block: what the blocks make together, and that nothing else is there.
     pub(crate) fn finish(&self, blocks: u64) -> Result<(), StorageError> {
         let rows = &self.memory.rows;
-        let assets = rows.assets.iter().map(|(id, row)| (id.as_bytes().to_vec(), row.encode().to_vec()));
+        let assets = rows.assets.rows().iter().map(|row| (row.asset_id.as_bytes().to_vec(), row.encode().to_vec()));
         self.table(Of::Assets, assets)?;
         let position_key = |asset: &[u8; 16], party: &[u8; 16]| [*asset, *party].concat();
-        let positions = rows.positions.iter();
-        let positions =
-            positions.map(|(id, row)| (position_key(id.0.as_bytes(), id.1.as_bytes()), row.encode().to_vec()));
+        let positions = rows.positions.rows().iter();
+        let positions = positions
+            .map(|row| (position_key(row.asset_id.as_bytes(), row.party_id.as_bytes()), row.encode().to_vec()));
         self.table(Of::Positions, positions)?;
-        let parties = rows.parties.iter().map(|(id, row)| (id.as_bytes().to_vec(), row.encode().to_vec()));
+        let parties = rows.parties.rows().iter().map(|row| (row.party_id.as_bytes().to_vec(), row.encode().to_vec()));
         self.table(Of::Parties, parties)?;
-        let classes = rows.classes.iter().map(|(id, row)| (id.as_bytes().to_vec(), row.encode().to_vec()));
+        let classes = rows.classes.rows().iter().map(|row| (row.class_id.as_bytes().to_vec(), row.encode().to_vec()));
         self.table(Of::Classes, classes)?;
         let leaf = |leaf_index: &u64| leaf_index.to_be_bytes().to_vec();
         self.table(Of::Erased, rows.erased.iter().map(|(target, notice)| (leaf(target), leaf(notice))))?;
         let incidents = rows.incidents.iter().map(|(opened, closed)| (leaf(opened), leaf(&closed.unwrap_or(NO_LEAF))));
         self.table(Of::Incidents, incidents)?;
-        let refused = rows.priors.iter().filter(|(_, prior)| matches!(prior, PriorAt::Refused(_))).count() as u64;
+        let refused = rows.priors.rows().iter().filter(|spent| matches!(spent.at, PriorAt::Refused(_))).count() as u64;
         let holdings = self.holdings()?;
         let counts = [
             (Of::Manifest, blocks),
             (Of::BlockOfLeaf, blocks),
             (Of::BlockOfTable, blocks),
             (Of::Subtrees, self.subtrees),
-            (Of::Recorded, rows.priors.len() as u64 - refused),
+            (Of::Recorded, rows.priors.rows().len() as u64 - refused),
             (Of::Refused, refused),
             (Of::Holdings, holdings),
             (Of::Payloads, self.payloads),
@@ -134,12 +135,12 @@ impl<'a> RowAudit<'a> {
     /// Who has to do with which asset; how many such rows there must be.
     fn holdings(&self) -> Result<u64, StorageError> {
         let rows = &self.memory.rows;
-        let kept = rows.assets.iter().map(|(_, asset)| asset).filter(|asset| !asset.quantity_asset && !asset.retired);
+        let kept = rows.assets.rows().iter().filter(|asset| !asset.quantity_asset && !asset.retired);
         let unique = kept.flat_map(|asset| {
             let holder = (asset.holder != asset.owner).then_some(asset.holder);
             [Some(asset.owner), holder].into_iter().flatten().map(|party_id| (party_id, asset.asset_id))
         });
-        let positions = rows.positions.iter().map(|(_, one)| one).filter(|one| one.has_units());
+        let positions = rows.positions.rows().iter().filter(|one| one.has_units());
         let mut count = 0;
         for (party_id, asset_id) in unique.chain(positions.map(|one| (one.party_id, one.asset_id))) {
             self.expect(Of::Holdings, &[*party_id.as_bytes(), *asset_id.as_bytes()].concat(), &[])?;

@@ -86,7 +86,7 @@ impl Client {
         transfers: &[Transfer],
         atomic: bool,
     ) -> Result<Vec<CompactAnswer>, ClientError> {
-        let body: bytes::Bytes = transfers.iter().flat_map(Transfer::encode).collect();
+        let body = bytes::Bytes::from(Vec::from_iter(transfers.iter().map(Transfer::encode)).into_flattened());
         let record_ids = transfers.iter().map(|transfer| transfer.record_id.0).collect();
         let request = |http: &reqwest::Client, url| {
             http.post(url)

@@ -11,7 +11,7 @@ use bulla_storage::{
 use proptest::prelude::*;
 use sha2::{Digest, Sha256};
 
-use crate::node::{Node, attestation, party_id};
+use crate::node::{Node, asset_id, attestation, class_id, party_id, record_id};
 use crate::requests::{batches, opening};
 
 const VOTERS: u8 = 2;
@@ -373,6 +373,48 @@ impl World {
 
 /// Of so many unsealed tables it is known what each of them changed.
 const KEPT_APART: usize = 16;
+
+#[test]
+fn an_atomic_batch_that_fails_at_its_end_takes_back_every_kind_of_act() {
+    let ([thing, other, units], [one, two, new]) = ([1, 2, 4].map(asset_id), [1, 2, 5].map(party_id));
+    let acts = [
+        Transfer::enroll(record_id(1), new),
+        Transfer::define(record_id(2), class_id(3), false, 0),
+        Transfer::register(record_id(3), other, class_id(3), new),
+        Transfer::transfer(record_id(4), other, new, one),
+        Transfer::custody(record_id(5), thing, one, two),
+        Transfer::title(record_id(6), thing, one, new),
+        Transfer::amend(record_id(7), thing, [7; 32]),
+        Transfer::retire(record_id(8), thing, new),
+        Transfer::send(record_id(9), units, one, two, 4),
+        Transfer::issue(record_id(10), units, two, 3),
+        Transfer::redeem(record_id(11), units, two, 7),
+        Transfer::amend_quantity(record_id(12), units, [7; 32]),
+        Transfer::enroll(record_id(13), new),
+    ];
+    let batch = |acts: &[Transfer]| {
+        vec![Batch {
+            atomic: true,
+            items: acts.iter().map(|act| bulla_storage::Item { transfer: *act, payload: None }).collect(),
+        }]
+    };
+    for (kept, is_stored) in (0..acts.len()).flat_map(|kept| [(kept, false), (kept, true)]) {
+        let mut world = World::new();
+        if is_stored {
+            world.close(2);
+            world.store(1);
+        }
+        world.apply(3, batch(&acts[..kept]));
+        world.apply(4, batch(&acts[kept..]));
+        world.check_rows();
+        let before = world.leaf_hashes.len();
+        world.apply(5, batch(&acts[kept..acts.len() - 1]));
+        assert_eq!(world.leaf_hashes.len() - before, acts.len() - 1 - kept, "only the last one stood in the way");
+        world.close(6);
+        world.store(1);
+        world.check_all();
+    }
+}
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]

@@ -7,7 +7,7 @@ use bulla_ledger::{PartyId, RecordId, Transfer};
 use bulla_sealing::leaf_hash;
 use bulla_storage::{Batch, StorageError, tamper};
 
-use crate::forged::{forge, rewrite_row};
+use crate::forged::{forge, raw_rows, rewrite_row};
 use crate::node::{Node, attestation, identities, opening_items, plain, record_id};
 
 const BLOCK: &str = "blocks/0000000000.block";
@@ -182,4 +182,17 @@ fn a_checkpoint_that_nobody_signed_is_not_given_away() {
         assert!(is_corrupt(node.ledger().checkpoint()) && is_corrupt(node.ledger().checkpoint_of_size(size)));
         assert!(is_corrupt(node.ledger().block(1)));
     }
+}
+
+#[test]
+fn a_row_under_the_key_of_another_is_not_believed() {
+    let mut node = node_with(&[2]);
+    let mut party_id = PartyId::NIL;
+    let swap = |node: &Node| {
+        let [(key, _), (_, other)] = raw_rows(node, "parties").try_into().unwrap();
+        rewrite_row(node, "parties", &key, Some(&other[..other.len() - 4]));
+        party_id = PartyId::from_bytes(key.try_into().unwrap());
+    };
+    node.reopen_after(swap).unwrap();
+    assert!(is_corrupt(node.ledger().party(party_id)));
 }

@@ -73,6 +73,7 @@ fn look(engine: &Engine, told: &mut Told) -> Result<(), StorageError> {
     }
     let leads = engine.leader() == Some(engine.settings.node_id);
     let voters = engine.store.ledger().configuration().nodes.len();
+    let mut earlier_is_undecided = false;
     for table in &engine.store.ledger().disputed_tables() {
         let verdict = table.verdict(voters);
         if verdict == Verdict::Disputed && leads {
@@ -93,7 +94,9 @@ fn look(engine: &Engine, told: &mut Told) -> Result<(), StorageError> {
             Verdict::Outvoted => {
                 // What this node signed is the evidence, so it leaves once that is in the log, but not much later.
                 let since = *told.outvoted.get_or_insert_with(Instant::now);
-                let evidence_missing = table.waiting_for.contains(&engine.store.identity().node_name);
+                // Signatures come in any order, and the first table that differs is the one to be named.
+                let unsigned = engine.store.ledger().unsigned_by(&engine.store.identity().node_name);
+                let evidence_missing = earlier_is_undecided || unsigned.range(..=table.height).next().is_some();
                 if evidence_missing && since.elapsed() < EVIDENCE {
                     return Ok(());
                 }
@@ -101,6 +104,7 @@ fn look(engine: &Engine, told: &mut Told) -> Result<(), StorageError> {
                 return Ok(());
             }
             Verdict::Undecided | Verdict::Disputed => {
+                earlier_is_undecided |= verdict == Verdict::Undecided;
                 if told.disputed < Some(table.height) {
                     told.disputed = Some(table.height);
                     tell_of_dispute(table);

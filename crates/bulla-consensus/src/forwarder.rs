@@ -43,7 +43,7 @@ pub(crate) async fn forward(engine: Arc<Engine>, mut queue: mpsc::UnboundedRecei
 /// What the leader decides on them.
 async fn ask(engine: &Engine, submissions: &[Submission]) -> Decision {
     let leader = engine.leader().filter(|leader| *leader != engine.settings.node_id).ok_or(Undecided::TryAgain)?;
-    let batches = || submissions.iter().flat_map(|submission| &submission.batches);
+    let batches = || submissions.iter().flat_map(|submission| submission.batches.iter());
     let command = command::requests(0, batches());
     match engine.ask_leader(leader, &Request::Propose { command: command.0.to_vec() }).await {
         Ok((Reply::Answers(answers), _)) => {

@@ -178,13 +178,14 @@ pub(crate) fn append(rpc: &AppendEntriesRequest<TypeConfig>) -> Bytes {
     if rpc.entries.is_empty() {
         return head;
     }
-    let entries: Vec<Bytes> = rpc.entries.iter().map(wire::encode_entry).collect();
-    let bytes = head.len() + entries.iter().map(|entry| 4 + entry.len()).sum::<usize>();
+    let entries: Vec<_> = rpc.entries.iter().map(wire::entry_parts).collect();
+    let bytes = head.len() + entries.iter().map(|(head, command)| 4 + head.len() + command.len()).sum::<usize>();
     let mut out = BytesMut::with_capacity(bytes + ENVELOPE_BYTES);
     out.put_slice(&head);
-    for entry in entries {
-        out.put_u32(entry.len() as u32);
-        out.put_slice(&entry);
+    for (head, command) in entries {
+        out.put_u32((head.len() + command.len()) as u32);
+        out.put_slice(&head);
+        out.put_slice(command);
     }
     out.freeze()
 }

@@ -140,7 +140,7 @@ impl Consensus {
         match command::read(&command.0).map_err(told)? {
             Content::Requests { batches, .. } => {
                 let wired = |batch: &Vec<_>| batch.iter().map(WireAnswer::from).collect();
-                match self.submit_here(batches).await {
+                match self.submit_here(batches.into()).await {
                     Ok(Some(answers)) => Ok(Reply::Answers(answers.iter().map(wired).collect())),
                     Ok(None) => Ok(Reply::NotLeader { leader: self.engine.leader() }),
                     Err(SubmitError::Overloaded) => Ok(Reply::Overloaded),

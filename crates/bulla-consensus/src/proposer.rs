@@ -26,7 +26,7 @@ use crate::types::{Command, TypeConfig};
 
 /// Batches that wait together: those of one caller here, or all that another server passed on at once.
 pub(crate) struct Submission {
-    pub(crate) batches: Vec<Batch>,
+    pub(crate) batches: Arc<[Batch]>,
     pub(crate) bytes: usize,
     pub(crate) answer: oneshot::Sender<Decision>,
     /// Its place in the queue, given back when it is answered.
@@ -55,6 +55,11 @@ const DISK_HANGS: Duration = Duration::from_secs(10);
 
 /// The most requests that go into one entry.
 const ENTRY_RECORDS_MAX: usize = 16_384;
+
+/// A short entry waits so that more joins it. One of so many bytes gains nothing by that, and while it waits for a disk,
+/// processors have nothing to do: so many of them may be under way in the place of a short one.
+const LONG_ENTRY_BYTES: usize = 96 << 10;
+const LONG_FOR_ONE: u32 = 3;
 
 pub(crate) struct Proposer {
     engine: Arc<Engine>,
@@ -86,7 +91,7 @@ struct Since {
 
 impl Proposer {
     pub(crate) fn new(engine: Arc<Engine>) -> Proposer {
-        let in_flight = Arc::new(Semaphore::new(engine.settings.in_flight_entries_max));
+        let in_flight = Arc::new(Semaphore::new(engine.settings.in_flight_entries_max * LONG_FOR_ONE as usize));
         let expected = ExpectedTable::of(&engine);
         Proposer { engine, in_flight, ticket: Arc::new(()), expected, surprised: Arc::default() }
     }
@@ -111,7 +116,7 @@ impl Proposer {
                 },
             }
             while !waiting.is_empty() {
-                let Some(slot) = self.slot().await else {
+                let Some(slot) = self.slot(waiting.iter().map(|submission| submission.bytes).sum()).await else {
                     answer_each(waiting.drain(..).collect(), Err(Undecided::TryAgain));
                     break;
                 };
@@ -126,9 +131,9 @@ impl Proposer {
         }
     }
 
-    /// Waits until one more entry may be under way, and until the disk keeps up with closed tables. `None` when another
-    /// server is to be asked, or this one stops.
-    async fn slot(&self) -> Option<OwnedSemaphorePermit> {
+    /// Waits until one more entry of so many bytes may be under way, and until the disk keeps up with closed tables. `None`
+    /// when another server is to be asked, or this one stops.
+    async fn slot(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         tokio::select! {
             () = self.engine.stopped() => return None,
             keeps_up = self.engine.unless_another_leads(self.engine.settings.node_id, self.disk_keeps_up()) => {
@@ -137,9 +142,10 @@ impl Proposer {
                 }
             }
         }
+        let share = if bytes >= LONG_ENTRY_BYTES { 1 } else { LONG_FOR_ONE };
         tokio::select! {
             () = self.engine.stopped() => None,
-            slot = self.in_flight.clone().acquire_owned() => slot.ok(),
+            slot = self.in_flight.clone().acquire_many_owned(share) => slot.ok(),
         }
     }
 
@@ -174,7 +180,7 @@ impl Proposer {
             return answer_each(submissions, Err(Undecided::TryAgain));
         }
         self.look_at_the_table();
-        let batches = || submissions.iter().flat_map(|submission| &submission.batches);
+        let batches = || submissions.iter().flat_map(|submission| submission.batches.iter());
         let leaves: u64 = batches().map(|batch| batch.items.len() as u64).sum();
         let bytes: u64 = batches().map(|batch| table_bytes_of(batch) as u64).sum();
         let settings = &self.engine.settings;

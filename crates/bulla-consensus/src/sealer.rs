@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use bulla_sealing::{Attestation, cosign};
 use bulla_storage::{ClosedTable, GuardError, StorageError, Store};
+use futures::future::try_join_all;
 use tokio::sync::{broadcast, mpsc, watch};
 
 use crate::command;
@@ -21,6 +22,7 @@ use crate::planted::Bug;
 use crate::quarantine::QuarantineDoor;
 use crate::settings::Clock;
 use crate::state_machine::Progress;
+use crate::types::Command;
 use crate::workers::Workers;
 
 /// A voter does not sign a table that was closed more than this many seconds ahead of its own clock.
@@ -28,6 +30,10 @@ pub const CLOCK_AHEAD_S_MAX: u64 = 300;
 
 /// How often a voter asks again to have its attestation recorded.
 const RETRY: Duration = Duration::from_millis(500);
+
+/// Attestations that go to the leader at once. Each waits behind all entries that are under way, which may be a table's worth:
+/// one after the other, sealing would fall ever further behind.
+const ATTESTED_TOGETHER: usize = 8;
 
 /// Stores closed tables.
 pub(crate) struct Storing {
@@ -119,7 +125,31 @@ impl Attester {
         let mut mine = store.ledger().unsigned_by(&store.identity().node_name);
         mine.retain(|height, _| Some(*height) <= stored_height);
         self.signed.retain(|height, _| mine.contains_key(height));
-        for (height, closed_us) in mine {
+        for tables in Vec::from_iter(mine).chunks(ATTESTED_TOGETHER) {
+            let commands = self.sign_each(tables).await;
+            let are_all = commands.len() == tables.len();
+            let proposals = commands.into_iter().map(|command| self.engine.propose_attestation(command));
+            let proposed = tokio::select! {
+                () = self.engine.stopped() => return,
+                proposed = try_join_all(proposals) => proposed,
+            };
+            if let Err(error) = &proposed {
+                // Leaders come and go; the loop asks again.
+                tracing::debug!(height = tables[0].0, %error, "attestation not recorded yet");
+            }
+            if proposed.is_err() || !are_all {
+                return;
+            }
+        }
+    }
+
+    /// The attestations to these tables, given their heights and when they closed, up to the first that is not signed.
+    async fn sign_each(&mut self, tables: &[(u64, u64)]) -> Vec<Command> {
+        let mut commands = Vec::new();
+        for &(height, closed_us) in tables {
+            if *self.engine.stop.borrow() {
+                break;
+            }
             if !self.signed.contains_key(&height) {
                 match self.sign(height, closed_us).await {
                     Ok(attestation) => drop(self.signed.insert(height, attestation)),
@@ -131,27 +161,19 @@ impl Attester {
                                 "this server does not sign the table; it looks again and again"
                             );
                         }
-                        return;
+                        break;
                     }
                     // Nothing is tried twice on a disk that failed: started again, the server learns what it has.
                     Err(NotSigned::DiskFailed(error)) => {
                         tracing::error!(height, error = &error as &dyn std::error::Error, "the guard failed; stopping");
                         self.engine.stop.send_replace(true);
-                        return;
+                        break;
                     }
                 }
             }
-            let command = command::attest(height, &self.signed[&height]);
-            let proposed = tokio::select! {
-                () = self.engine.stopped() => return,
-                proposed = self.engine.propose_attestation(command) => proposed,
-            };
-            if let Err(error) = proposed {
-                // Leaders come and go; the loop asks again.
-                tracing::debug!(height, %error, "attestation not recorded yet");
-                return;
-            }
+            commands.push(command::attest(height, &self.signed[&height]));
         }
+        commands
     }
 
     async fn sign(&self, height: u64, closed_us: u64) -> Result<Attestation, NotSigned> {

@@ -38,7 +38,7 @@ pub struct Settings {
     pub election_ms_max: u64,
     /// Waiting batches are gathered into one entry up to this many bytes.
     pub entry_bytes_max: usize,
-    /// Entries proposed and not answered yet.
+    /// Entries proposed and not answered yet. A long one counts a third.
     pub in_flight_entries_max: usize,
     /// Entries in one message to a peer.
     pub append_entries_max: u64,

@@ -66,7 +66,7 @@ pub struct MemberStatus {
     pub name: String,
     /// What it is to Raft.
     pub role: Role,
-    /// The last table that it has signed, as far as is known here.
+    /// The table up to which it has signed all, as far as is known here.
     pub attested_height: Option<u64>,
     /// How many tables wait for its signature.
     pub unsigned_tables: u64,

@@ -1,5 +1,6 @@
 //! From a batch to what the ledger decided, whichever server leads.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bulla_storage::{Answer, Batch};
@@ -25,14 +26,14 @@ impl Consensus {
     pub async fn submit(&self, batch: Batch) -> Result<Vec<Answer>, SubmitError> {
         self.check_size(&batch)?;
         let (began, limit) = (Instant::now(), Duration::from_millis(self.engine.settings.submit_ms_max));
-        let decided = timeout_at(began + limit, self.submit_until_decided(&batch)).await;
+        let decided = timeout_at(began + limit, self.submit_until_decided(Arc::new([batch]))).await;
         let answers = decided.unwrap_or_else(|_late| Err(SubmitError::Unavailable { leader: self.engine.leader() }))?;
         // Only half of the limit: whoever waits no longer than all of it is to get the answer, which is known.
         self.engine.until_shown(&answers, (began + limit / 2).min(Instant::now() + SHOWN_WITHIN)).await;
         Ok(answers)
     }
 
-    async fn submit_until_decided(&self, batch: &Batch) -> Result<Vec<Answer>, SubmitError> {
+    async fn submit_until_decided(&self, batch: Arc<[Batch]>) -> Result<Vec<Answer>, SubmitError> {
         let mut is_tried = false;
         loop {
             if *self.engine.stop.borrow() {
@@ -40,8 +41,8 @@ impl Consensus {
             }
             let leader = self.engine.leader();
             let decided = match leader {
-                Some(leader) if leader == self.engine.settings.node_id => self.submit_here(vec![batch.clone()]).await,
-                Some(_leader) => self.queue_up(&self.forwarding, vec![batch.clone()]).await,
+                Some(leader) if leader == self.engine.settings.node_id => self.submit_here(batch.clone()).await,
+                Some(_leader) => self.queue_up(&self.forwarding, batch.clone()).await,
                 None => Ok(None),
             };
             match decided {
@@ -58,7 +59,7 @@ impl Consensus {
     }
 
     /// Proposes batches as the leader; `None` when this node is not, or is no longer, the leader.
-    pub(crate) async fn submit_here(&self, batches: Vec<Batch>) -> Result<Option<Vec<Vec<Answer>>>, SubmitError> {
+    pub(crate) async fn submit_here(&self, mut batches: Arc<[Batch]>) -> Result<Option<Vec<Vec<Answer>>>, SubmitError> {
         if !self.engine.most_have_room() {
             return Err(SubmitError::DiskFull);
         }
@@ -66,7 +67,9 @@ impl Consensus {
             // Another server is about to lead.
             return Ok(None);
         }
-        let batches = batches.into_iter().map(|batch| self.engine.without_erased(batch)).collect();
+        if batches.iter().flat_map(|batch| &batch.items).any(|item| item.payload.is_some()) {
+            batches = batches.iter().map(|batch| self.engine.without_erased(batch.clone())).collect();
+        }
         self.queue_up(&self.proposing, batches).await
     }
 
@@ -75,7 +78,7 @@ impl Consensus {
     async fn queue_up(
         &self,
         queue: &mpsc::UnboundedSender<Submission>,
-        batches: Vec<Batch>,
+        batches: Arc<[Batch]>,
     ) -> Result<Option<Vec<Vec<Answer>>>, SubmitError> {
         let bytes = batches.iter().map(bytes_of).sum();
         let room = self.room.clone().try_acquire_many_owned(bytes as u32).map_err(|_| SubmitError::Overloaded)?;

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bincode::config::{Configuration, Fixint, Limit, LittleEndian};
 use bincode::{Decode, Encode};
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use openraft::impls::{EmptyNode, leader_id_std};
 use openraft::vote::RaftLeaderId;
 
@@ -49,16 +49,10 @@ fn config() -> Legacy {
 
 /// Writes `value` behind the version byte.
 pub(crate) fn encode(value: &impl Encode) -> Bytes {
-    let mut out = BytesMut::with_capacity(64);
-    encode_into(value, &mut out);
-    out.freeze()
-}
-
-fn encode_into(value: &impl Encode, out: &mut BytesMut) {
-    out.put_u8(VERSION);
-    let mut writer = std::mem::take(out).writer();
-    bincode::encode_into_std_write(value, &mut writer, config()).expect("memory takes every write");
-    *out = writer.into_inner();
+    let mut out = Vec::with_capacity(64);
+    out.push(VERSION);
+    bincode::encode_into_std_write(value, &mut out, config()).expect("memory takes every write");
+    out.into()
 }
 
 /// Reads exactly one value behind its version byte: bytes left over are an error.
@@ -197,15 +191,18 @@ struct WireEntryHead {
 
 /// The bytes of one entry: a short head, then the command as the leader laid it out.
 pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
+    let (head, command) = entry_parts(entry);
+    [&head, command].concat().into()
+}
+
+/// The two parts of those, for who copies them elsewhere.
+pub(crate) fn entry_parts(entry: &Entry) -> (Bytes, &[u8]) {
     let (payload, command): (WirePayload, &[u8]) = match &entry.payload {
         Payload::Blank => (WirePayload::Blank, &[]),
         Payload::Normal(command) => (WirePayload::Command, &command.0),
         Payload::Membership(membership) => (WirePayload::Membership(membership.into()), &[]),
     };
-    let mut out = BytesMut::with_capacity(32 + command.len());
-    encode_into(&WireEntryHead { log_id: (&entry.log_id).into(), payload }, &mut out);
-    out.put_slice(command);
-    out.freeze()
+    (encode(&WireEntryHead { log_id: (&entry.log_id).into(), payload }), command)
 }
 
 /// Reads what [`encode_entry`] wrote; the command shares `bytes`.

@@ -81,7 +81,7 @@ pub struct RaftSection {
     pub election_ms_max: u32,
     /// Bytes of the requests that group commit gathers into one entry, its frame not counted.
     pub entry_bytes_max: u32,
-    /// Entries proposed and not yet applied, at once.
+    /// Entries proposed and not yet applied, at once. One of 96 KiB or more counts a third.
     pub in_flight_entries_max: u32,
     /// Entries in one message to a follower.
     pub append_entries_max: u32,

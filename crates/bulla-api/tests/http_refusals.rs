@@ -347,7 +347,7 @@ async fn compact_bodies_are_read_whole_or_not_at_all() {
 async fn a_server_that_cannot_record_says_so_to_whoever_asks_and_not_to_its_log() {
     let server = TestServer::start_alone().await;
     let log = Arc::new(tempfile::tempfile().unwrap());
-    let errors = tracing_subscriber::fmt().with_env_filter("tower_http=warn");
+    let errors = tracing_subscriber::fmt().with_env_filter("bulla_api=warn");
     let _here = tracing::subscriber::set_default(errors.with_writer(log.clone()).finish());
     server.get("/readyz").await.refused(503, "not_ready");
     assert_eq!(log.metadata().unwrap().len(), 0);

@@ -1,5 +1,6 @@
 //! What every route shares: the node, and how to read it without holding up the others.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bulla_node::config::LimitsSection;
@@ -14,8 +15,10 @@ use crate::timestamped::Timestamps;
 use crate::witnessed::Witnesses;
 
 /// The node behind the routes.
-#[derive(Clone)]
-pub(crate) struct App {
+pub(crate) type App = Arc<Shared>;
+
+/// What that is made of.
+pub(crate) struct Shared {
     pub(crate) node: Node,
     pub(crate) witnesses: Witnesses,
     pub(crate) timestamps: Timestamps,
@@ -25,7 +28,7 @@ pub(crate) struct App {
     pub(crate) changing: Changing,
 }
 
-impl App {
+impl Shared {
     pub(crate) fn limits(&self) -> &LimitsSection {
         &self.node.options().limits
     }

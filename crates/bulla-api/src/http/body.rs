@@ -85,12 +85,17 @@ impl<T: DeserializeOwned> FromRequest<App> for Json<T> {
 /// # Errors
 /// `malformed_json` when it is no JSON, `invalid_request` when it is not of this shape.
 pub(crate) fn parse<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiError> {
+    object(body).ok_or_else(|| refused(body, "a request is a JSON object"))?.map_err(|error| refused(body, error))
+}
+
+/// The same without looking for what is wrong; `None` when it does not begin as an object does.
+pub(super) fn object<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Option<serde_json::Result<T>> {
     // Serde would take an array for the fields in their order: nobody should come to rely on that.
-    if body.trim_ascii_start().first() == Some(&b'{') {
-        serde_json::from_slice(body).map_err(|error| refused(body, error))
-    } else {
-        Err(refused(body, "a request is a JSON object"))
-    }
+    (body.trim_ascii_start().first() == Some(&b'{')).then(|| match str::from_utf8(body) {
+        // Else each string is looked at by itself.
+        Ok(text) => serde_json::from_str(text),
+        Err(_) => serde_json::from_slice(body),
+    })
 }
 
 /// Whether it is JSON at all is asked again here: serde blames the syntax for some wrong types.

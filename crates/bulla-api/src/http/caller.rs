@@ -72,9 +72,9 @@ async fn let_in(State(door): State<Door>, mut request: Request, next: Next) -> R
 
 /// Refuses what a page of somebody else has a browser send here. Such a page gives its own name to this machine, and then may do
 /// all that the user may; only the name tells. Where there are tokens it has none.
-pub(super) async fn know_the_host(State(app): State<App>, request: Request, next: Next) -> Result<Response, ApiError> {
+pub(super) fn know_the_host(app: &App, request: &Request) -> Result<(), ApiError> {
     if !app.access.is_local {
-        return Ok(next.run(request).await);
+        return Ok(());
     }
     let host = request.headers().get(HOST);
     if let Some(host) = host.filter(|host| !is_of_this_machine(host)) {
@@ -92,7 +92,7 @@ pub(super) async fn know_the_host(State(app): State<App>, request: Request, next
             "this server has no tokens, so it lets no web page change anything: send it without the header Origin";
         return Err(ApiError::request(Fault::OtherOrigin, detail));
     }
-    Ok(next.run(request).await)
+    Ok(())
 }
 
 /// Whether nobody can have given the name to this machine.

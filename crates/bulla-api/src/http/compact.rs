@@ -8,10 +8,11 @@ use bulla_ledger::{Act, RecordId, Transfer};
 use bulla_node::{Answer, Item};
 use bytes::{Bytes, BytesMut};
 
+use super::acts::check_count;
 use super::app::App;
 use super::body::Sender;
 use super::errors::{ApiError, Fault};
-use super::write::{check_count, recorded, status, submit, wait_for};
+use super::write::{recorded, status, submit, wait_for};
 
 /// Records a body of 128-byte requests.
 ///
@@ -24,11 +25,10 @@ pub(super) async fn transfers(
     wait: Stage,
     sender: Sender,
 ) -> Result<Response, ApiError> {
-    let transfers = decode(app, &body)?;
+    let items = decode(app, &body)?;
     drop(body);
-    let record_ids: Vec<RecordId> = transfers.iter().map(|transfer| transfer.record_id).collect();
-    let items = transfers.into_iter().map(|transfer| Item { transfer, payload: None });
-    let answers = submit(app, &sender.caller, atomic, items.collect()).await?;
+    let record_ids: Vec<RecordId> = items.iter().map(|item| item.transfer.record_id).collect();
+    let answers = submit(app, &sender.caller, atomic, items).await?;
     let stage = wait_for(app, wait, &answers, sender).await;
     let status = status(wait, stage);
     if wants_compact(headers) {
@@ -48,17 +48,19 @@ pub(super) async fn transfers(
     Ok((status, axum::Json(answer)).into_response())
 }
 
-fn decode(app: &App, body: &[u8]) -> Result<Vec<Transfer>, ApiError> {
+fn decode(app: &App, body: &[u8]) -> Result<Vec<Item>, ApiError> {
     let (requests, []) = body.as_chunks::<{ Transfer::LEN }>() else {
         let detail = format!("a body of transfers has 128 bytes for each, this one has {}", body.len());
         return Err(ApiError::request(Fault::MalformedTransfer, detail));
     };
     check_count(app, requests.len())?;
-    let decoded = requests.iter().enumerate().map(|(index, bytes)| {
+    let mut items = Vec::with_capacity(requests.len());
+    for (index, bytes) in requests.iter().enumerate() {
         let transfer = Transfer::decode(bytes).map_err(|error| ApiError::request(Fault::MalformedTransfer, error));
-        transfer.and_then(refuse_notices).map_err(|error| error.at(index))
-    });
-    decoded.collect()
+        let transfer = transfer.and_then(refuse_notices).map_err(|error| error.at(index))?;
+        items.push(Item { transfer, payload: None });
+    }
+    Ok(items)
 }
 
 /// Incidents are reported by servers alone, and erasures have a route of their own: who may ask for a transfer may not

@@ -6,6 +6,7 @@
 //!                            └─ whatever goes wrong ──▶ errors ────────▶ problem+json
 //! ```
 
+mod acts;
 mod app;
 mod body;
 mod caller;

@@ -19,6 +19,8 @@ pub(crate) struct Preparation<'a> {
     atomic: bool,
     classes: HashMap<ClassId, u8>,
     assets: HashMap<AssetId, Registered>,
+    /// The decimals of assets that the ledger has, which never change.
+    scales: HashMap<AssetId, u8>,
 }
 
 /// What has to be known of an asset to count it.
@@ -35,7 +37,14 @@ pub(crate) fn needs_lookup(request: &TransferRequest) -> bool {
 
 impl<'a> Preparation<'a> {
     pub(crate) fn new(ledger_id: Uuid, ledger: &'a Ledger, atomic: bool) -> Preparation<'a> {
-        Preparation { ledger_id, ledger, atomic, classes: HashMap::new(), assets: HashMap::new() }
+        Preparation {
+            ledger_id,
+            ledger,
+            atomic,
+            classes: HashMap::new(),
+            assets: HashMap::new(),
+            scales: HashMap::new(),
+        }
     }
 
     /// One request as an item. Its record id is the caller's, or else a new one.
@@ -129,8 +138,16 @@ impl<'a> Preparation<'a> {
         Ok(needed(field, party)?.party_id(self.ledger_id)?)
     }
 
-    fn units(&self, asset: AssetId, quantity: &Quantity) -> Result<u128, ApiError> {
-        let class = match self.ledger.asset(asset)? {
+    fn units(&mut self, asset: AssetId, quantity: &Quantity) -> Result<u128, ApiError> {
+        quantity.units(self.scale(asset)?).map_err(|error: QuantityError| ApiError::request(Fault::BadQuantity, error))
+    }
+
+    fn scale(&mut self, asset: AssetId) -> Result<u8, ApiError> {
+        if let Some(scale) = self.scales.get(&asset) {
+            return Ok(*scale);
+        }
+        let registered = self.ledger.asset(asset)?;
+        let class = match registered {
             Some(asset) => asset.class_id,
             None if self.atomic => self.assets.get(&asset).ok_or(Rejection::UnknownAsset)?.class,
             // The ledger may refuse what was to make the asset known and take the rest, which would then be counted in the
@@ -142,7 +159,8 @@ impl<'a> Preparation<'a> {
             Some(class) => class.scale,
             None => *self.classes.get(&class).ok_or(Rejection::UnknownClass)?,
         };
-        quantity.units(scale).map_err(|error: QuantityError| ApiError::request(Fault::BadQuantity, error))
+        self.scales.extend(registered.map(|_| (asset, scale)));
+        Ok(scale)
     }
 
     fn registered(&self, asset: AssetId) -> Result<Registered, ApiError> {

@@ -4,16 +4,15 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::header::{CACHE_CONTROL, CONNECTION};
 use axum::http::{HeaderMap, HeaderValue};
-use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get};
 use bulla_client::Named;
 use bulla_node::Node;
-use tower_http::trace::{DefaultOnFailure, TraceLayer};
-use tracing::Level;
+use tracing::Instrument;
 use uuid::Uuid;
 
-use super::app::App;
+use super::app::{App, Shared};
 use super::errors::{ApiError, Cause, Fault, Overload};
 use super::read::{assets, backup, blocks, cluster, incidents, parties, proofs, records, tiles, timestamps};
 use super::remembered::Remembered;
@@ -109,7 +108,7 @@ pub(crate) fn router_with(node: Node, witnesses: Witnesses, timestamps: Timestam
     metrics::recorder();
     let room = Room::new(&node.options().limits);
     let tokens = access.tokens.clone();
-    let app = App {
+    let app = App::new(Shared {
         node,
         witnesses,
         timestamps,
@@ -117,9 +116,7 @@ pub(crate) fn router_with(node: Node, witnesses: Witnesses, timestamps: Timestam
         room,
         remembered: Remembered::default(),
         changing: Changing::default(),
-    };
-    // Whoever asked is told, and what a person must know of is logged where it is found.
-    let on_failure = DefaultOnFailure::new().level(Level::DEBUG);
+    });
     ROUTES
         .iter()
         .fold(Router::new(), |router, Route { path, methods, handler }| {
@@ -127,10 +124,7 @@ pub(crate) fn router_with(node: Node, witnesses: Witnesses, timestamps: Timestam
         })
         .fallback(unknown_route)
         .method_not_allowed_fallback(method_not_allowed)
-        .layer(from_fn_with_state(app.clone(), caller::know_the_host))
-        .layer(from_fn_with_state(app.clone(), name_the_ledger))
-        .layer(from_fn(metrics::observe))
-        .layer(TraceLayer::new_for_http().on_failure(on_failure))
+        .layer(from_fn_with_state(app.clone(), receive))
         .with_state(app)
 }
 
@@ -153,13 +147,21 @@ pub(super) async fn method_not_allowed(request: Request) -> ApiError {
     ApiError::request(Fault::MethodNotAllowed, detail)
 }
 
-/// Refuses a request that is meant for another ledger, and says in every answer which one this is, and whether it may be kept.
-async fn name_the_ledger(State(app): State<App>, request: Request, next: Next) -> Response {
+/// What every request goes through, in one layer: each more would copy all those within it for every request.
+///
+/// Refuses what is meant for another ledger or host, and says in every answer which ledger this is, and whether it may be kept.
+async fn receive(State(app): State<App>, request: Request, next: Next) -> Response {
+    let observed = metrics::Observed::begin(&request);
+    let span = tracing::debug_span!("request", method = %request.method(), uri = %request.uri());
     let ledger_id = app.node.ledger_id();
-    let mut response = match check_ledger(request.headers(), ledger_id) {
-        Ok(()) => next.run(request).await,
+    let is_meant = check_ledger(request.headers(), ledger_id).and_then(|()| caller::know_the_host(&app, &request));
+    let mut response = match is_meant {
+        Ok(()) => next.run(request).instrument(span.clone()).await,
         Err(refusal) => refusal.into_response(),
     };
+    // Whoever asked is told, and what a person must know of is logged where it is found.
+    tracing::debug!(parent: &span, status = response.status().as_u16(), "answered");
+    observed.end(response.status());
     let value = HeaderValue::from_str(&ledger_id.to_string()).expect("a UUID is a header value");
     response.headers_mut().insert(LEDGER_HEADER, value);
     // A payload that is erased later would live on with whoever kept the answer.

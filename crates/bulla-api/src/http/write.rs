@@ -1,6 +1,5 @@
 //! Routes that write: one act, a batch of them, or a body of encoded transfers.
 
-use std::fmt;
 use std::time::Duration;
 
 use axum::extract::State;
@@ -13,13 +12,12 @@ use bulla_client::{
 use bulla_ledger::{RecordId, Rejection};
 use bulla_node::config::LimitsSection;
 use bulla_node::{Answer, Batch, Item, SubmitError};
-use serde::de::{IgnoredAny, SeqAccess, Visitor};
-use serde::{Deserialize, Deserializer};
-use serde_json::value::RawValue;
+use serde::Deserialize;
 use uuid::Uuid;
 
+use super::acts::Acts;
 use super::app::App;
-use super::body::{Json, Posted, Sender, parse};
+use super::body::{Json, Posted, Sender};
 use super::caller::Caller;
 use super::catch_up::prepare;
 use super::errors::{ApiError, Cause, Fault};
@@ -160,83 +158,12 @@ pub(crate) async fn transfers(
         let detail = "atomic is a member of a batch in JSON; in the query string it is for encoded transfers";
         return Err(ApiError::request(Fault::InvalidQuery, detail));
     }
-    let peek: Peek = parse(&body)?;
+    let acts = Acts::read(&app, &body)?;
+    drop(body);
     let asked = WaitQuery { wait: query.wait, promise: query.promise };
-    match peek.transfers {
-        None => {
-            let request = parse(&body)?;
-            drop(body);
-            one(&app, request, asked, sender).await
-        }
-        Some(Count(transfers)) => {
-            check_count(&app, transfers)?;
-            let (atomic, requests) = read_batch(&body)?;
-            drop(body);
-            several(&app, atomic, requests, asked, sender).await
-        }
-    }
-}
-
-/// Tells a batch from a single act, and how long it is: a list of too many takes no memory.
-#[derive(Deserialize)]
-struct Peek {
-    transfers: Option<Count>,
-}
-
-struct Count(usize);
-
-impl<'de> Deserialize<'de> for Count {
-    fn deserialize<D: Deserializer<'de>>(list: D) -> Result<Count, D::Error> {
-        struct Counting;
-        impl<'de> Visitor<'de> for Counting {
-            type Value = Count;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a sequence")
-            }
-
-            fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Count, A::Error> {
-                let mut count = 0;
-                while list.next_element::<IgnoredAny>()?.is_some() {
-                    count += 1;
-                }
-                Ok(Count(count))
-            }
-        }
-        list.deserialize_seq(Counting)
-    }
-}
-
-/// A batch whose transfers are not read yet, so that what is wrong with one can be told by its index.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RawBatch<'a> {
-    #[serde(default)]
-    atomic: bool,
-    #[serde(borrow)]
-    transfers: Vec<&'a RawValue>,
-}
-
-fn read_batch(body: &[u8]) -> Result<(bool, Vec<TransferRequest>), ApiError> {
-    let batch: RawBatch<'_> = parse(body)?;
-    let requests = batch
-        .transfers
-        .iter()
-        .enumerate()
-        .map(|(index, raw)| parse(raw.get().as_bytes()).map_err(|error: ApiError| error.at(index)));
-    Ok((batch.atomic, requests.collect::<Result<_, _>>()?))
-}
-
-/// Refuses empty batches and too long ones.
-pub(super) fn check_count(app: &App, count: usize) -> Result<(), ApiError> {
-    let count_max = usize::try_from(app.limits().batch_records_max).unwrap_or(usize::MAX);
-    match count {
-        0 => Err(ApiError::request(Fault::InvalidRequest, "a batch has at least one transfer")),
-        _ if count > count_max => Err(ApiError::request(
-            Fault::TooManyTransfers,
-            format!("a batch has at most {count_max} transfers, this one has {count}"),
-        )),
-        _ => Ok(()),
+    match acts {
+        Acts::One(request) => one(&app, *request, asked, sender).await,
+        Acts::Batch(BatchRequest { atomic, transfers }) => several(&app, atomic, transfers, asked, sender).await,
     }
 }
 

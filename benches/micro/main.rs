@@ -3,6 +3,7 @@
 //! `cargo bench -p bulla-benches --bench micro`
 
 mod cpu;
+mod recording;
 mod states;
 mod stored;
 
@@ -12,6 +13,10 @@ use self::cpu::{Spread, repeat};
 
 const LEAVES: usize = 65_536;
 
+/// As in the program `bulla`.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() {
     let (leaf_ns, append_ns) = tree();
     println!("leaf hash, 176 bytes:         {leaf_ns} ns");
@@ -20,6 +25,7 @@ fn main() {
     println!("the tree alone:               {:.2} M leaves/s", 1_000.0 / tree_ns);
     states::measure(100_000);
     states::measure(1_000_000);
+    recording::measure();
     stored::measure(tree_ns);
 }
 

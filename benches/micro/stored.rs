@@ -24,17 +24,19 @@ pub fn measure(tree_ns: f64) {
     let files = BlockFiles::open(directory.path()).expect("block files");
     let (mut leaves, mut read, mut replayed) = (0, Vec::new(), Vec::new());
     for _ in 0..RUNS {
-        let mut blocks = Vec::new();
-        read.push(elapsed_ns(|| {
-            blocks = (0..files.blocks()).map(|height| files.read(height, 0).expect("an undamaged block")).collect();
-        }));
-        let mut replay = Replay::new(&policy);
-        replayed.push(elapsed_ns(|| {
-            for block in &blocks {
-                let leaves: Vec<&[u8]> = block.leaves().collect();
-                replay.block(&leaves, block.records(), block.header_hash()).expect("a block that follows");
+        // A block at a time, as `bulla verify` does it.
+        let (mut replay, mut replayed_ns) = (Replay::new(&policy), 0.0);
+        let all_ns = elapsed_ns(|| {
+            for height in 0..files.blocks() {
+                let block = files.read(height, 0).expect("an undamaged block");
+                replayed_ns += elapsed_ns(|| {
+                    let leaves: Vec<&[u8]> = block.leaves().collect();
+                    replay.block(&leaves, block.records(), block.header_hash()).expect("a block that follows");
+                });
             }
-        }));
+        });
+        read.push(all_ns - replayed_ns);
+        replayed.push(replayed_ns);
         leaves = replay.size();
     }
     let a_leaf = |runs: &[f64]| spread(runs.iter().map(|ns| ns / leaves as f64).collect());

@@ -24,7 +24,7 @@ const ARROWS: [(&str, &[&str]); 7] = [
 ];
 
 /// The libraries that say what a crate is about, and who owns each of them.
-const OWNERS: [(&str, &[&str]); 38] = [
+const OWNERS: [(&str, &[&str]); 39] = [
     ("axum", &["bulla-api"]),
     ("bincode", &["bulla-consensus"]),
     ("clap", &["bulla-api"]),
@@ -41,6 +41,7 @@ const OWNERS: [(&str, &[&str]); 38] = [
     ("hdrhistogram", &["bulla-api"]),
     ("metrics", &["bulla-api"]),
     ("metrics-exporter-prometheus", &["bulla-api"]),
+    ("mimalloc", &["bulla-api"]),
     ("openraft", &["bulla-consensus"]),
     ("rcgen", &["bulla-api"]),
     ("redb", &["bulla-storage"]),

@@ -2,6 +2,10 @@
 
 use std::process::ExitCode;
 
+/// As in the program `bulla`.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     bulla_api::main()
 }

@@ -1,10 +1,15 @@
-//! Whether everything is where the callers have put it.
+//! Whether everything is where the callers have put it, in blocks that verify and that all servers have.
 
-use bulla_client::{Client, Named, PageQuery};
+use std::path::Path;
+
+use bulla_client::{Client, Named, PageQuery, Replay};
+use bulla_node::{BlockFiles, read_ahead};
+use bulla_sealing::{Checkpoint, Policy};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::work::{Extent, Goods, ISSUED, Share};
-use crate::cli::Failure;
+use crate::cli::{Failure, chain};
+use crate::scratch::{Cluster, wait};
 
 /// Holds what the servers say against what was sent.
 pub(super) async fn positions(extent: Extent, shares: &[Share], client: &Client) -> Result<(), Failure> {
@@ -13,6 +18,47 @@ pub(super) async fn positions(extent: Extent, shares: &[Share], client: &Client)
         Goods::Quantity => balances(extent, shares, client).await,
     }
 }
+
+/// Verifies the block files of one server under the signatures of all, and that all have the same last one; how many there are.
+pub(crate) async fn blocks(cluster: &mut Cluster) -> Result<u64, Failure> {
+    let mut newest = None;
+    let clients: Vec<Client> = (0..cluster.len()).map(|at| cluster.client_at(at)).collect::<Result<_, _>>()?;
+    for client in &clients {
+        newest = newest.max(client.cluster().await?.sealed_height);
+    }
+    let height = newest.ok_or_else(|| wrong("nothing is sealed".to_owned()))?;
+    let mut files = Vec::new();
+    for client in &clients {
+        wait(cluster, client, "the last seal", |view| view.sealed_height >= newest).await?;
+        files.push(client.block(height).await?.file_sha256);
+    }
+    if files.iter().any(|file| *file != files[0]) {
+        return Err(wrong(format!("the servers have different files of block {height}")));
+    }
+    let (data, policy) = (cluster.data(0).to_owned(), cluster.policy()?);
+    let signed = clients[0].checkpoint().await?.sealed.checkpoint;
+    let verified = tokio::task::spawn_blocking(move || replay(&data, &policy, &signed)).await;
+    verified
+        .map_err(|error| Failure::caused("the verification ended early", &error))?
+        .map_err(|error| wrong(chain(&*error)))
+}
+
+fn replay(data: &Path, policy: &Policy, signed: &Checkpoint) -> Result<u64, Unverified> {
+    let (files, mut replay) = (BlockFiles::open(data)?, Replay::new(policy));
+    let read = |height| files.read(height, 0);
+    read_ahead(files.blocks(), read, |_, block| -> Result<(), Unverified> {
+        let block = block?;
+        // One that does not follow is missed in the end.
+        if block.first_leaf == replay.size() && replay.size() < signed.size {
+            replay.block(&block.leaves().collect::<Vec<_>>(), block.records(), block.header_hash())?;
+        }
+        Ok(())
+    })?;
+    replay.finish(signed)?;
+    Ok(replay.blocks())
+}
+
+type Unverified = Box<dyn std::error::Error + Send + Sync>;
 
 /// Of many assets some are asked for, evenly among all.
 async fn holders(extent: Extent, shares: &[Share], client: &Client) -> Result<(), Failure> {

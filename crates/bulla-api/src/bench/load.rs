@@ -9,7 +9,7 @@ use bulla_node::{Answer, Batch, Item, Node};
 use clap::ValueEnum;
 use tokio::time::sleep_until;
 
-use super::work::Share;
+use super::work::{Fate, Share};
 use crate::cli::{Failure, chain};
 
 /// How transfers travel.
@@ -31,17 +31,23 @@ pub(crate) enum Door {
 }
 
 /// What every caller does.
-#[derive(Clone, Copy)]
-pub(crate) struct Load<'a> {
-    pub(crate) door: &'a Door,
-    /// Transfers in a request.
-    pub(crate) batch: u64,
+pub(crate) struct Load {
+    pub(crate) door: Door,
     /// Transfers that no caller has taken yet.
-    pub(crate) left: &'a AtomicU64,
-    /// Time between two requests of one caller; `None`: the next one goes when the last one was answered.
-    pub(crate) every: Option<Duration>,
+    pub(crate) left: AtomicU64,
     pub(crate) began: Instant,
     pub(crate) ends: Instant,
+}
+
+/// How one caller sends.
+#[derive(Clone, Copy)]
+pub(crate) struct Pace {
+    /// Transfers in a request.
+    pub(crate) batch: u64,
+    /// Time between two requests; `None`: the next one goes when the last one was answered.
+    pub(crate) every: Option<Duration>,
+    /// Time before the first.
+    pub(crate) turn: Duration,
 }
 
 /// One request that was answered.
@@ -53,96 +59,102 @@ pub(crate) struct Answered {
     pub(crate) recorded: Instant,
     /// The height of the last table that has some of it.
     pub(crate) height: u64,
+    /// Those that were new, and recorded.
     pub(crate) transfers: u64,
 }
 
-impl Load<'_> {
+impl Load {
     /// Sends what the share has, from its turn among the callers on, until the time is over or no transfers are left.
     ///
     /// # Errors
-    /// When a transfer is refused, or no server records it.
+    /// When a transfer has another fate than it should, or no server answers.
     pub(crate) async fn call(
-        self,
+        &self,
         client: &Client,
         share: &mut Share,
-        turn: Duration,
-        told: impl Fn(),
+        Pace { batch, every, turn }: Pace,
     ) -> Result<Vec<Answered>, Failure> {
         let (mut answered, mut due) = (Vec::new(), self.began + turn);
         while due < self.ends {
-            if self.every.is_some() {
+            if every.is_some() {
                 sleep_until(due.into()).await;
             }
-            let count = self.take();
+            let count = self.take(batch);
             if count == 0 {
                 break;
             }
-            let transfers: Vec<Transfer> = (0..count).map(|_| share.transfer()).collect();
-            let height = match self.door {
-                Door::Http(format) => submit(client, *format, &transfers).await?,
-                Door::Embedded(node) => submit_here(node, transfers).await?,
+            let (transfers, fates): (Vec<Transfer>, Vec<Fate>) = (0..count).map(|_| share.next()).unzip();
+            let height = match &self.door {
+                Door::Http(format) => submit(client, *format, &transfers, &fates).await?,
+                Door::Embedded(node) => submit_here(node, transfers, &fates).await?,
             };
             let recorded = Instant::now();
-            answered.push(Answered { due, recorded, height, transfers: count });
-            told();
-            due = self.every.map_or(recorded, |every| due + every);
+            let transfers = fates.iter().filter(|fate| **fate == Fate::Recorded).count() as u64;
+            answered.extend((transfers > 0).then_some(Answered { due, recorded, height, transfers }));
+            due = every.map_or(recorded, |every| due + every);
         }
         Ok(answered)
     }
 
     /// How many transfers the next request has.
-    fn take(&self) -> u64 {
-        let take = |left: u64| Some(left.saturating_sub(self.batch));
+    fn take(&self, batch: u64) -> u64 {
+        let take = |left: u64| Some(left.saturating_sub(batch));
         let left = self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).expect("there is always a rest");
-        left.min(self.batch)
+        left.min(batch)
     }
 }
 
-/// Has transfers recorded within this program, each of them; says in which table the last one stands.
-async fn submit_here(node: &Node, transfers: Vec<Transfer>) -> Result<u64, Failure> {
+/// As [`submit`], within this program.
+async fn submit_here(node: &Node, transfers: Vec<Transfer>, fates: &[Fate]) -> Result<u64, Failure> {
     let items = transfers.into_iter().map(|transfer| Item { transfer, payload: None }).collect();
     let answers = node.submit_batch(Batch { atomic: false, items }).await;
-    let mut last = 0;
-    for answer in answers.map_err(|error| Failure::could_not(chain(&error)))? {
-        match answer {
-            Answer::Recorded { height, .. } => last = height.max(last),
-            Answer::Rejected { rejection } => return Err(refused(rejection.name())),
-        }
-    }
-    Ok(last)
+    let answers = answers.map_err(|error| Failure::could_not(chain(&error)))?;
+    let told = answers.iter().map(|answer| match answer {
+        Answer::Recorded { height, repeated, .. } => Ok((*height, *repeated)),
+        Answer::Rejected { rejection } => Err(rejection.name()),
+    });
+    last_height(told, fates)
 }
 
-fn refused(why: &str) -> Failure {
-    Failure::no(format!("a transfer that follows from those before it was refused: {why}"))
-}
-
-/// Has transfers recorded by servers, each of them; says in which table the last one stands.
-pub(crate) async fn submit(client: &Client, format: Format, transfers: &[Transfer]) -> Result<u64, Failure> {
-    let mut last = 0;
+/// Sends transfers to servers, where each must meet its fate; says in which table the last one stands.
+pub(crate) async fn submit(
+    client: &Client,
+    format: Format,
+    transfers: &[Transfer],
+    fates: &[Fate],
+) -> Result<u64, Failure> {
     match format {
         Format::Compact => {
-            for answer in client.submit_compact(transfers, false).await? {
-                match answer {
-                    CompactAnswer::Recorded { height, .. } => last = height.max(last),
-                    CompactAnswer::Rejected { code } => {
-                        let why = Rejection::from_code(code).map_or("for an unknown reason", |reason| reason.name());
-                        return Err(refused(why));
-                    }
+            let told = client.submit_compact(transfers, false).await?.into_iter().map(|answer| match answer {
+                CompactAnswer::Recorded { height, repeated, .. } => Ok((height, repeated)),
+                CompactAnswer::Rejected { code } => {
+                    Err(Rejection::from_code(code).map_or("for an unknown reason", |reason| reason.name()))
                 }
-            }
+            });
+            last_height(told, fates)
         }
         Format::Json => {
             let transfers = transfers.iter().map(request).collect();
-            for answer in client.submit_batch(BatchRequest { atomic: false, transfers }, Stage::Recorded).await?.results
-            {
-                match answer {
-                    ItemAnswer::Recorded(recorded) => last = recorded.height.max(last),
-                    ItemAnswer::Problem(problem) => return Err(refused(&problem.detail)),
-                }
-            }
+            let answers = client.submit_batch(BatchRequest { atomic: false, transfers }, Stage::Recorded).await?;
+            let told = answers.results.iter().map(|answer| match answer {
+                ItemAnswer::Recorded(recorded) => Ok((recorded.height, recorded.repeated)),
+                ItemAnswer::Problem(problem) => Err(problem.detail.as_str()),
+            });
+            last_height(told, fates)
         }
     }
-    Ok(last)
+}
+
+/// Holds fates against what was told of each transfer: its height and whether it was there before, or why it is not.
+fn last_height<'a>(told: impl Iterator<Item = Result<(u64, bool), &'a str>>, fates: &[Fate]) -> Result<u64, Failure> {
+    told.zip(fates).try_fold(0, |last, (told, fate)| match (told, fate) {
+        // A new one was there before if the client had to ask again.
+        (Ok((height, _)), Fate::Recorded) | (Ok((height, true)), Fate::Repeated) => Ok(height.max(last)),
+        (Err(_), Fate::Rejected) => Ok(last),
+        (Ok(_), Fate::Repeated) => Err(Failure::no("a transfer was recorded a second time")),
+        (Ok(_), Fate::Rejected) => Err(Failure::no("a transfer was recorded that the rules forbid")),
+        (Err(why), _) => Err(Failure::no(format!("a transfer that follows from those before it was refused: {why}"))),
+    })
 }
 
 fn request(transfer: &Transfer) -> TransferRequest {
@@ -153,5 +165,20 @@ fn request(transfer: &Transfer) -> TransferRequest {
         to: Some(transfer.to.0.into()),
         quantity: transfer.quantity_asset.then(|| Quantity::from_units(transfer.quantity, 0)),
         ..TransferRequest::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn there_are_no_figures_when_a_transfer_meets_another_fate_than_its_own() {
+        let check = |told| {
+            [Fate::Recorded, Fate::Repeated, Fate::Rejected].map(|fate| last_height([told].into_iter(), &[fate]).ok())
+        };
+        assert_eq!(check(Ok((7, false))), [Some(7), None, None]);
+        assert_eq!(check(Ok((7, true))), [Some(7), Some(7), None]);
+        assert_eq!(check(Err("no")), [None, None, Some(0)]);
     }
 }

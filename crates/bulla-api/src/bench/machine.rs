@@ -1,8 +1,10 @@
 //! What a machine does at most, and what servers on it take.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::Path;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -14,6 +16,10 @@ pub(crate) struct Limits {
     pub(crate) syncs_per_s: f64,
     /// Leaf hashes of records on one core, a second.
     pub(crate) leaf_hashes_per_s: f64,
+    /// Bytes appended and made durable in long pieces, a second.
+    pub(crate) written_bytes_per_s: f64,
+    /// Messages as long as a transfer that another thread sends back over loopback, a second.
+    pub(crate) round_trips_per_s: f64,
 }
 
 impl Limits {
@@ -25,6 +31,8 @@ impl Limits {
             file.write_all(&[7; 4_096])?;
             file.sync_data()
         })?;
+        let piece = vec![7; 8 << 20];
+        let written_bytes_per_s = piece.len() as f64 * rate(|| file.write_all(&piece).and_then(|()| file.sync_data()))?;
         fs::remove_file(&path)?;
         let leaf = [7; 176];
         let thousands_per_s = rate(|| {
@@ -33,14 +41,29 @@ impl Limits {
             });
             Ok(())
         })?;
-        Ok(Limits { syncs_per_s, leaf_hashes_per_s: 1_000.0 * thousands_per_s })
+        Ok(Limits {
+            syncs_per_s,
+            leaf_hashes_per_s: 1_000.0 * thousands_per_s,
+            written_bytes_per_s,
+            round_trips_per_s: round_trips()?,
+        })
     }
+}
+
+fn round_trips() -> io::Result<f64> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let (mut near, (mut far, _)) = (TcpStream::connect(listener.local_addr()?)?, listener.accept()?);
+    near.set_nodelay(true).and(far.set_nodelay(true))?;
+    let mut message = [7; bulla_ledger::Transfer::LEN];
+    // It ends with the connection.
+    thread::spawn(move || while far.read_exact(&mut message).and_then(|()| far.write_all(&message)).is_ok() {});
+    rate(|| near.write_all(&message).and_then(|()| near.read_exact(&mut message)))
 }
 
 /// How often a second something can be done.
 fn rate(mut act: impl FnMut() -> io::Result<()>) -> io::Result<f64> {
     let (began, mut times) = (Instant::now(), 0);
-    while began.elapsed() < Duration::from_millis(500) {
+    while began.elapsed() < Duration::from_millis(300) {
         act()?;
         times += 1;
     }

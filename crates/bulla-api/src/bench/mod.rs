@@ -19,6 +19,7 @@ mod readers;
 mod sealing;
 mod work;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -26,17 +27,22 @@ use bulla_client::Client;
 use futures::future::{join_all, try_join_all};
 use serde_json::{Value, json};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 use crate::cli::{Failure, progress_bar};
+pub(crate) use check::blocks as check_blocks;
 use choice::Chance;
 pub(crate) use choice::Choice;
 pub(crate) use comeback::Comeback;
 use course::Course;
-use load::{Answered, Load};
+use load::{Answered, Load, Pace};
 pub(crate) use load::{Door, Format};
 pub(crate) use machine::{Limits, Taken, bytes_on_disk, taken};
 pub(crate) use page::page;
+pub(crate) use readers::Question;
 use sealing::Sealed;
+use work::Fate;
 pub(crate) use work::{Extent, Goods, Ids};
 
 /// What is measured.
@@ -52,6 +58,9 @@ pub(crate) struct Wanted {
     pub(crate) rate: Option<u64>,
     /// Callers who ask meanwhile who has what.
     pub(crate) readers: u64,
+    pub(crate) question: Question,
+    /// So many of the callers send one transfer at a time, as many as are answered.
+    pub(crate) singles: u64,
 }
 
 /// How it went.
@@ -60,6 +69,8 @@ pub(crate) struct Measured {
     sealed: Course,
     /// Questions, if any were asked.
     read: Option<Course>,
+    /// Of what was recorded, that of the callers who sent one at a time beside the others, if any did.
+    singles: Option<Course>,
 }
 
 /// Measures with as many clients as there are callers and readers, and one more that watches. `begins` is called when
@@ -73,39 +84,61 @@ pub(crate) async fn measure(
     client: impl Fn() -> Result<Client, Failure>,
     begins: impl AsyncFnOnce() -> Result<(), Failure>,
 ) -> Result<Measured, Failure> {
-    let Wanted { extent, door, batch, time, transfers, rate, readers } = wanted;
-    let clients: Vec<Client> = (0..extent.callers + readers).map(|_| client()).collect::<Result<_, _>>()?;
+    let Wanted { extent, door, batch, time, transfers, rate, readers, question, singles } = wanted;
+    let mut clients: Vec<Client> = (0..extent.callers + readers).map(|_| client()).collect::<Result<_, _>>()?;
     furnish(extent, &clients).await?;
     begins().await?;
 
-    let every = rate.map(|rate| Duration::from_secs_f64((batch * extent.callers) as f64 / rate as f64));
-    let (began, left) = (Instant::now(), AtomicU64::new(transfers));
-    let load = Load { door: &door, batch, left: &left, every, began, ends: began + time };
+    let in_bulk = extent.callers - singles;
+    let every = rate.map(|rate| Duration::from_secs_f64((batch * in_bulk) as f64 / rate as f64));
+    let began = Instant::now();
+    let load = Arc::new(Load { door, left: AtomicU64::new(transfers), began, ends: began + time });
     let bar = progress_bar(100, "%").with_message("measuring");
     let show = |done: u64| {
         let of_time = began.elapsed().as_secs_f64() / time.as_secs_f64();
         bar.set_position((100.0 * of_time.max(done as f64 / transfers as f64)) as u64);
     };
-    let mut shares: Vec<_> = (0..extent.callers).map(|caller| extent.share(caller)).collect();
+    let of_readers = clients.split_off(extent.callers as usize);
+    let (mut shares, mut of_singles) = (Vec::new(), Vec::new());
     let (last, watched) = watch::channel(None);
     let watcher = client()?;
     let callers = async {
-        let callers = (0..).zip(clients.iter().zip(&mut shares)).map(|(caller, (client, share))| {
+        // Each a task of its own, as callers are in a program: in one, they would wait for each other.
+        let mut callers = JoinSet::new();
+        for (caller, client) in (0..).zip(clients) {
             // Those who send at their times take turns.
-            let turn = every.map_or(Duration::ZERO, |every| every * caller / extent.callers as u32);
-            load.call(client, share, turn, || show(transfers - left.load(Ordering::Relaxed)))
-        });
-        let answered: Vec<Answered> = try_join_all(callers).await?.into_iter().flatten().collect();
+            let turn = every.map_or(Duration::ZERO, |every| every * caller / in_bulk as u32);
+            let is_single = u64::from(caller) >= in_bulk;
+            let pace = if is_single {
+                Pace { batch: 1, every: None, turn: Duration::ZERO }
+            } else {
+                Pace { batch, every, turn }
+            };
+            let (load, mut share) = (Arc::clone(&load), extent.share(caller.into()));
+            callers.spawn(async move { (load.call(&client, &mut share, pace).await, share, is_single) });
+        }
+        let mut answered = Vec::new();
+        while !callers.is_empty() {
+            show(transfers - load.left.load(Ordering::Relaxed));
+            if let Ok(Some(ended)) = timeout(SHOWN_EVERY, callers.join_next()).await {
+                let (of_caller, share, is_single) = ended.expect("no caller panics");
+                let of_caller = of_caller?;
+                of_singles.extend(of_caller.iter().filter(|_| is_single).map(|one| (one.due, one.recorded)));
+                answered.extend(of_caller);
+                shares.push(share);
+            }
+        }
         last.send_replace(answered.iter().map(|one| one.height).max());
         bar.finish_and_clear();
         Ok::<_, Failure>(answered)
     };
-    let readers = (extent.callers..).zip(&clients[extent.callers as usize..]);
-    let readers = readers.map(|(reader, client)| readers::ask(client, extent, Chance::new(reader), watched.clone()));
+    let readers = (extent.callers..).zip(&of_readers);
+    let readers =
+        readers.map(|(reader, client)| readers::ask(client, extent, question, Chance::new(reader), watched.clone()));
     let readers = try_join_all(readers.collect::<Vec<_>>());
     let sealed = sealing::watch(&watcher, watched.clone());
     let (answered, read, sealed) = tokio::try_join!(callers, readers, sealed)?;
-    let measured = Measured::of(&answered, &read.concat(), &sealed, began);
+    let measured = Measured::of(&answered, [&read.concat(), &of_singles], &sealed, began);
     check::positions(extent, &shares, &watcher).await?;
     Ok(measured)
 }
@@ -114,31 +147,34 @@ pub(crate) async fn measure(
 async fn furnish(extent: Extent, clients: &[Client]) -> Result<(), Failure> {
     let furniture: Vec<_> = extent.furniture().collect();
     let bar = progress_bar(furniture.len() as u64, "records").with_message("furnishing");
+    let mut height = 0;
     // Whatever a record needs stands before it, so they go one after the other.
     for chunk in furniture.chunks(FURNISH) {
-        load::submit(&clients[0], Format::Compact, chunk).await?;
+        height = load::submit(&clients[0], Format::Compact, chunk, &[Fate::Recorded; FURNISH]).await?;
         bar.inc(chunk.len() as u64);
     }
     bar.finish_and_clear();
+    // Only what is sealed has proofs, and sealing it is no part of what is measured.
+    sealing::watch(&clients[0], watch::channel(Some(height)).1).await?;
     // Connections are made before time is taken.
     join_all(clients.iter().map(Client::live)).await.into_iter().collect::<Result<(), _>>()?;
     Ok(())
 }
 
 impl Measured {
-    fn of(answered: &[Answered], read: &[(Instant, Instant)], seen: &Sealed, began: Instant) -> Measured {
+    fn of(answered: &[Answered], beside: [&[(Instant, Instant)]; 2], seen: &Sealed, began: Instant) -> Measured {
         let (mut recorded, mut sealed) = (Course::new(began), Course::new(began));
         for one in answered {
             recorded.add(one.transfers, one.due, one.recorded);
             let (_, at) = seen.range(one.height..).next().expect("it was waited for until the last was sealed");
             sealed.add(one.transfers, one.due, *at);
         }
-        let questions = (!read.is_empty()).then(|| {
-            let mut questions = Course::new(began);
-            read.iter().for_each(|(asked, answered)| questions.add(1, *asked, *answered));
-            questions
+        let [read, singles] = beside.map(|times| {
+            let mut course = Course::new(began);
+            times.iter().for_each(|(asked, answered)| course.add(1, *asked, *answered));
+            (!times.is_empty()).then_some(course)
         });
-        Measured { recorded, sealed, read: questions }
+        Measured { recorded, sealed, read, singles }
     }
 
     pub(crate) fn transfers(&self) -> u64 {
@@ -164,6 +200,8 @@ impl Measured {
             "sealed_ms": self.sealed.latencies.to_json(),
             "recorded_each_second": self.recorded.each_second,
             "sealed_each_second": self.sealed.each_second,
+            "singles_per_s": self.singles.as_ref().map(|singles| singles.rate().round()),
+            "singles_ms": self.singles.as_ref().map(|singles| singles.latencies.to_json()),
             "read_per_s": self.read.as_ref().map(|read| read.rate().round()),
             "read_ms": self.read.as_ref().map(|read| read.latencies.to_json()),
         })
@@ -173,8 +211,9 @@ impl Measured {
     pub(crate) fn words(&self) -> String {
         let words = |course: &Course| format!("{:>9.0}/s   {}", course.rate(), course.latencies.words());
         let read = self.read.as_ref().map_or(String::new(), |read| format!("read      {}\n", words(read)));
+        let singles = self.singles.as_ref().map_or(String::new(), |singles| format!("singles   {}\n", words(singles)));
         format!(
-            "{} transfers, each of them where it must be\nrecorded  {}\nsealed    {}\n{read}",
+            "{} transfers, each of them where it must be\nrecorded  {}\nsealed    {}\n{singles}{read}",
             self.transfers(),
             words(&self.recorded),
             words(&self.sealed)
@@ -184,3 +223,5 @@ impl Measured {
 
 /// Records that go in one request before anything is measured.
 const FURNISH: usize = 4_000;
+/// How often the bar moves.
+const SHOWN_EVERY: Duration = Duration::from_millis(100);

@@ -3,11 +3,25 @@
 use std::time::Instant;
 
 use bulla_client::{Client, Named, PageQuery};
+use clap::ValueEnum;
 use tokio::sync::watch;
 
 use super::choice::Chance;
 use super::work::{Extent, Goods};
 use crate::cli::Failure;
+
+/// What readers ask.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Question {
+    /// Who has a thing, or what a party has.
+    Holder,
+    /// The newest page of the history of that.
+    History,
+    /// The receipt of a party's enrolment, which the reader verifies.
+    Receipt,
+    /// The proof of who has it, which the reader verifies.
+    Proof,
+}
 
 /// Asks one question after the other until it is known what the `last` transfer is, each about any asset or party; says when
 /// each was asked and answered.
@@ -17,21 +31,27 @@ use crate::cli::Failure;
 pub(crate) async fn ask(
     client: &Client,
     extent: Extent,
+    question: Question,
     mut chance: Chance,
     last: watch::Receiver<Option<u64>>,
 ) -> Result<Vec<(Instant, Instant)>, Failure> {
     let mut answered = Vec::new();
     while last.borrow().is_none() {
         let asked = Instant::now();
-        match extent.goods {
-            Goods::Unique => {
-                let asset = extent.asset(extent.choice.below(extent.assets, &mut chance));
-                client.asset(&Named::Id(asset.0)).await?;
+        let mut any = |of| extent.choice.below(of, &mut chance);
+        let (asset, party) = match extent.goods {
+            Goods::Unique => (extent.asset(any(extent.assets)), None),
+            Goods::Quantity => (extent.asset(0), Some(Named::Id(extent.party(any(extent.parties)).0))),
+        };
+        let asset = Named::Id(asset.0);
+        match (question, party.as_ref()) {
+            (Question::Holder, None) => drop(client.asset(&asset).await?),
+            (Question::Holder, Some(party)) => {
+                drop(client.holdings(party, &PageQuery { limit: Some(1), after: None }).await?)
             }
-            Goods::Quantity => {
-                let party = extent.party(extent.choice.below(extent.parties, &mut chance));
-                client.holdings(&Named::Id(party.0), &PageQuery { limit: Some(1), after: None }).await?;
-            }
+            (Question::History, party) => drop(client.history(&asset, party, &PageQuery::default()).await?),
+            (Question::Receipt, _) => drop(client.receipt(extent.enrolment(any(extent.parties)).0, false).await?),
+            (Question::Proof, party) => drop(client.asset_proof(&asset, party).await?),
         }
         answered.push((asked, Instant::now()));
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use bulla_client::Client;
+use bulla_client::{Client, TableStage};
 use tokio::sync::watch;
 
 use crate::cli::Failure;
@@ -17,13 +17,16 @@ pub(crate) type Sealed = BTreeMap<u64, Instant>;
 /// When that takes longer than [`SEALS_IN`].
 pub(crate) async fn watch(client: &Client, last: watch::Receiver<Option<u64>>) -> Result<Sealed, Failure> {
     let (mut sealed, mut known) = (Sealed::new(), None);
+    // From here on one table after the other is asked for: who asks for the cluster has every server asked, and would be a load.
+    let mut height = client.cluster().await?.sealed_height.unwrap_or(0);
     loop {
         // One that does not answer now does so in a moment; what it saw meanwhile counts as seen then.
-        if let Ok(Some(height)) = client.cluster().await.map(|view| view.sealed_height) {
-            sealed.entry(height).or_insert_with(Instant::now);
-            if last.borrow().is_some_and(|last| height >= last) {
-                return Ok(sealed);
-            }
+        while client.table(&height.to_string()).await.is_ok_and(|table| table.stage == TableStage::Sealed) {
+            sealed.insert(height, Instant::now());
+            height += 1;
+        }
+        if last.borrow().is_some_and(|last| height > last) {
+            return Ok(sealed);
         }
         if last.borrow().is_some() && known.get_or_insert_with(Instant::now).elapsed() > SEALS_IN {
             return Err(Failure::could_not(format!("not everything was sealed {SEALS_IN:?} after the last request")));

@@ -43,6 +43,9 @@ pub(crate) struct Extent {
     pub(crate) assets: u64,
     pub(crate) parties: u64,
     pub(crate) callers: u64,
+    /// Of a hundred transfers, how many are to be refused, and how many were sent before.
+    pub(crate) rejections: u64,
+    pub(crate) repeats: u64,
     /// When the measurement began, POSIX seconds: tells it from others of the same ledger.
     pub(crate) run: u32,
 }
@@ -51,7 +54,7 @@ impl Extent {
     /// Everything that must be there before anything moves, in order.
     pub(crate) fn furniture(self) -> impl Iterator<Item = Transfer> {
         let ids = move |kind| (0..).map(move |number| RecordId(self.id(kind, number)));
-        let enrol = (0..self.parties).zip(ids(ENROLMENTS)).map(move |(one, id)| Transfer::enroll(id, self.party(one)));
+        let enrol = (0..self.parties).map(move |one| Transfer::enroll(self.enrolment(one), self.party(one)));
         let is_quantity = self.goods == Goods::Quantity;
         let define = Transfer::define(RecordId(self.id(DEFINITION, 0)), self.class(), is_quantity, 0);
         let assets = if is_quantity { 0 } else { self.assets };
@@ -72,7 +75,7 @@ impl Extent {
         let (first, end) = (self.assets * caller / self.callers, self.assets * (caller + 1) / self.callers);
         let balances = if self.goods == Goods::Quantity { vec![0; self.parties as usize] } else { Vec::new() };
         let moves = if self.goods == Goods::Unique { vec![0; (end - first) as usize] } else { Vec::new() };
-        Share { extent: self, first, moves, balances, chance: Chance::new(caller) }
+        Share { extent: self, first, moves, balances, last: None, chance: Chance::new(caller) }
     }
 
     pub(crate) fn party(self, number: u64) -> PartyId {
@@ -81,6 +84,11 @@ impl Extent {
 
     pub(crate) fn asset(self, number: u64) -> AssetId {
         AssetId(self.id(ASSETS, number))
+    }
+
+    /// The record that made a party known.
+    pub(crate) fn enrolment(self, party: u64) -> RecordId {
+        RecordId(self.id(ENROLMENTS, party))
     }
 
     fn class(self) -> ClassId {
@@ -95,6 +103,14 @@ impl Extent {
     }
 }
 
+/// What becomes of a transfer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fate {
+    Recorded,
+    Repeated,
+    Rejected,
+}
+
 /// The work of one caller, and what has become of it.
 #[derive(Debug)]
 pub(crate) struct Share {
@@ -104,12 +120,31 @@ pub(crate) struct Share {
     moves: Vec<u64>,
     /// What each party got through this caller, less what it gave.
     balances: Vec<i64>,
+    /// The last transfer that was new.
+    last: Option<Transfer>,
     chance: Chance,
 }
 
 impl Share {
-    /// The next transfer. It will be accepted, whatever else happens.
-    pub(crate) fn transfer(&mut self) -> Transfer {
+    /// The next transfer, and what is to become of it, whatever other callers do.
+    pub(crate) fn next(&mut self) -> (Transfer, Fate) {
+        let Extent { ids, rejections, repeats, .. } = self.extent;
+        match (self.last, self.chance.below(100)) {
+            (Some(last), lot) if lot < repeats => (last, Fate::Repeated),
+            // A thing that was just given away, or more units than there are.
+            (Some(last), lot) if lot < repeats + rejections => {
+                let quantity = if last.quantity_asset { ISSUED * ISSUED } else { 1 };
+                (Transfer { record_id: ids.next(), quantity, ..last }, Fate::Rejected)
+            }
+            _ => {
+                let transfer = self.transfer();
+                (*self.last.insert(transfer), Fate::Recorded)
+            }
+        }
+    }
+
+    /// One that follows from those before it.
+    fn transfer(&mut self) -> Transfer {
         let extent = self.extent;
         let record_id = extent.ids.next();
         match extent.goods {
@@ -168,16 +203,28 @@ mod tests {
 
     /// All callers in turn, against the plain ledger of the rules.
     fn check(goods: Goods, choice: Choice) {
-        let extent = Extent { goods, choice, ids: Ids::Time, assets: 10, parties: 7, callers: 3, run: 5 };
-        let mut ledger = ReferenceLedger::new(1);
-        let mut submit = |transfer: Transfer| {
-            let outcome = ledger.submit(&transfer, None, 1_000);
-            assert!(matches!(outcome, Outcome::Accepted(_)), "{transfer:?}: {outcome:?}");
+        let extent = Extent {
+            goods,
+            choice,
+            ids: Ids::Time,
+            assets: 10,
+            parties: 7,
+            callers: 3,
+            rejections: 20,
+            repeats: 20,
+            run: 5,
         };
-        extent.furniture().for_each(&mut submit);
+        let mut ledger = ReferenceLedger::new(1);
+        let mut submit = |(transfer, fate): (Transfer, Fate)| match (ledger.submit(&transfer, None, 1_000), fate) {
+            (Outcome::Accepted(_), Fate::Recorded)
+            | (Outcome::AlreadyAccepted { .. }, Fate::Repeated)
+            | (Outcome::Rejected(_), Fate::Rejected) => {}
+            (outcome, _) => panic!("{transfer:?} is not {fate:?}: {outcome:?}"),
+        };
+        extent.furniture().for_each(|transfer| submit((transfer, Fate::Recorded)));
         let mut shares: Vec<Share> = (0..3).map(|caller| extent.share(caller)).collect();
         for turn in 0..100 {
-            submit(shares[turn % 3].transfer());
+            submit(shares[turn % 3].next());
         }
         for asset in ledger.assets().filter(|_| goods == Goods::Unique) {
             let number = asset.asset_id.0.as_u64_pair().1;

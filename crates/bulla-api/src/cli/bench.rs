@@ -11,20 +11,22 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::{Exit, Failure, Printer, Servers};
-use crate::bench::{self, Choice, Comeback, Door, Extent, Format, Goods, Ids, Limits, Taken, Wanted};
+use crate::bench::{self, Choice, Comeback, Door, Extent, Format, Goods, Ids, Limits, Question, Taken, Wanted};
 use crate::scratch::{self, Cluster, Purpose, Telling};
 
 /// Measure how many transfers a second are recorded and sealed, and how long each takes
 ///
 /// Servers start in a temporary directory and on ports of this machine only, as in production: each a process, everything
-/// durable, signed by all. Afterwards everything must be where it was handed to, or there are no figures. They are told
-/// beside what this machine can do at most, measured just before: compare ratios, not figures of different machines.
+/// durable, signed by all. Afterwards everything must be where it was handed to, in blocks that verify, or there are no
+/// figures. They are told beside what this machine can do at most, measured just before:
+/// compare ratios, not figures of different machines.
 ///
 ///   bulla bench                                          as much as 8 callers get through, 1,000 transfers a request
 ///   bulla bench --goods quantity --batch 8190            much in few requests, as other ledgers are measured
 ///   bulla bench --batch 1 --callers 64 --format json     single requests
 ///   bulla bench --batch 1 --callers 256 --embedded       the same through the API for embedding
 ///   bulla bench --rate 20000 --readers 4                 how long does it take at half load, and to read meanwhile?
+///   bulla bench --batch 8190 --rate 100000 --singles 4   how long do single requests take beside long ones?
 ///   bulla bench --transfers 20000000 --comeback          is it as fast with much in it, and how soon is a server back?
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
@@ -50,6 +52,18 @@ pub(crate) struct Bench {
     /// Callers that ask meanwhile who has what, each a question at a time
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=1_024))]
     readers: u64,
+    /// What those ask. Receipts and proofs of servers that are --running need --policy
+    #[arg(long, value_enum, default_value_t = Question::Holder, requires = "readers")]
+    question: Question,
+    /// More callers, who send one transfer at a time meanwhile: how long do they wait beside the others?
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=1_024))]
+    singles: u64,
+    /// Of a hundred transfers, how many break a rule. They must be refused, and do not count as recorded
+    #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=50))]
+    rejections: u64,
+    /// Of a hundred transfers, how many were sent before. They must be known again, and do not count as recorded
+    #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=50))]
+    repeats: u64,
     /// Transfers a second that are sent, whether those before were answered or not; else as many as are answered
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     rate: Option<u64>,
@@ -94,6 +108,9 @@ impl Bench {
         if self.comeback && self.nodes < 3 {
             return Err(Failure::could_not("--comeback needs three servers: two that go on, and one that comes back"));
         }
+        if self.callers + self.singles > self.assets {
+            return Err(Failure::could_not("every caller needs an asset of its own: give more --assets"));
+        }
         self.make_room_for_page()?;
         if self.running {
             let measured =
@@ -110,15 +127,28 @@ impl Bench {
     fn wanted(&self, door: Door) -> Wanted {
         let since_1970 = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let (goods, choice, ids) = (self.goods, self.choice, self.ids);
-        let (assets, parties, callers) = (self.assets, self.parties, self.callers);
+        let (assets, parties, callers) = (self.assets, self.parties, self.callers + self.singles);
+        let (rejections, repeats) = (self.rejections, self.repeats);
         Wanted {
-            extent: Extent { goods, choice, ids, assets, parties, callers, run: since_1970.as_secs() as u32 },
+            extent: Extent {
+                goods,
+                choice,
+                ids,
+                assets,
+                parties,
+                callers,
+                rejections,
+                repeats,
+                run: since_1970.as_secs() as u32,
+            },
             door,
             batch: self.batch.into(),
             time: Duration::from_secs(self.seconds.unwrap_or(if self.transfers.is_some() { 86_400 } else { 10 })),
             transfers: self.transfers.unwrap_or(u64::MAX),
             rate: self.rate,
             readers: self.readers,
+            question: self.question,
+            singles: self.singles,
         }
     }
 
@@ -157,6 +187,7 @@ impl Bench {
         let measured = bench::measure(self.wanted(door), client, begins).await?;
         let (after, fsyncs) = (taken(), fsyncs(cluster).await? - fsyncs_before);
 
+        let blocks = bench::check_blocks(cluster).await?;
         let servers = cluster.len() as f64;
         let each = |taken: fn(&Taken) -> f64| {
             let sum = |all: &[Taken]| all.iter().map(taken).sum::<f64>();
@@ -172,18 +203,25 @@ impl Bench {
         let disk = bench::bytes_on_disk(cluster.data(0));
         let sealed = measured.sealed_per_s();
         let (syncs, hashes) = (sealed / limits.syncs_per_s, sealed / limits.leaf_hashes_per_s);
+        let (of_disk, round_trips) =
+            (sealed * written * servers / limits.written_bytes_per_s, sealed / limits.round_trips_per_s);
         let words = format!(
-            "{}each of {servers} servers, on one machine with their callers: {cpu_us:.2} us of processor time a transfer, \
+            "{}all {blocks} blocks verify, and the servers agree\n\
+             each of {servers} servers, on one machine with their callers: {cpu_us:.2} us of processor time a transfer, \
              {log_us:.2} of them for the log and {blocks_us:.2} to store blocks; {written:.0} bytes written for one of {}, and one \
              fsync for {for_fsync:.1} of them; {} MiB of memory at most, {} MiB on disk\n\
              this machine makes {:.0} writes a second durable, and {:.0} leaf hashes on one core: sealed are {syncs:.1} \
-             transfers for each of those, and {hashes:.4} for each of these",
+             transfers for each of those, and {hashes:.4} for each of these\n\
+             it writes {:.0} MB a second in a row, of which the servers take {of_disk:.2}; and makes {:.0} round trips a second \
+             over loopback: sealed are {round_trips:.2} transfers for each",
             measured.words(),
             Transfer::LEN,
             memory >> 20,
             disk["all"].as_u64().unwrap_or_default() >> 20,
             limits.syncs_per_s,
             limits.leaf_hashes_per_s,
+            limits.written_bytes_per_s / 1e6,
+            limits.round_trips_per_s,
         );
         telling.say(&words);
         self.write_page(&bench::page(&measured, &words))?;
@@ -206,6 +244,7 @@ impl Bench {
         Ok(json!({
             "wanted": self.to_json(),
             "measured": measured.to_json(),
+            "blocks_verified": blocks,
             "comeback": comeback.map(|comeback| comeback.to_json()),
             "each_server": {
                 "cpu_us_per_transfer": cpu_us, "log_cpu_us_per_transfer": log_us, "blocks_cpu_us_per_transfer": blocks_us,
@@ -215,6 +254,8 @@ impl Bench {
             "machine": {
                 "syncs_per_s": limits.syncs_per_s.round(), "leaf_hashes_per_s": limits.leaf_hashes_per_s.round(),
                 "sealed_per_sync": syncs, "sealed_per_leaf_hash": hashes,
+                "written_bytes_per_s": limits.written_bytes_per_s.round(), "share_of_writing": of_disk,
+                "round_trips_per_s": limits.round_trips_per_s.round(), "sealed_per_round_trip": round_trips,
             },
         }))
     }
@@ -225,7 +266,8 @@ impl Bench {
             "transfers": self.transfers,
             "readers": self.readers, "goods": format!("{:?}", self.goods), "format": format!("{:?}", self.format),
             "embedded": self.embedded, "choice": format!("{:?}", self.choice), "ids": format!("{:?}", self.ids),
-            "assets": self.assets, "parties": self.parties,
+            "assets": self.assets, "parties": self.parties, "rejections": self.rejections, "repeats": self.repeats,
+            "question": format!("{:?}", self.question), "singles": self.singles,
         })
     }
 

@@ -100,6 +100,7 @@ impl<B: Base> Source for Over<'_, B> {
 
     #[inline(always)]
     fn prior(&self, record_id: RecordId) -> Result<Option<Prior>, StorageError> {
+        // Nearly all are new, and to learn only that is cheaper.
         if !self.is_spent(record_id)? {
             return Ok(None);
         }

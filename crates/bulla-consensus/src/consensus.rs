@@ -23,6 +23,7 @@ use crate::lost_seals::find_lost_seals;
 use crate::membership::{keep_voters, voters};
 use crate::network::Network;
 use crate::proposer::{Proposer, Submission};
+use crate::purge::keep_log_short;
 use crate::quarantine::QuarantineDoor;
 use crate::refused::forget_refused;
 use crate::roll_call::{report_leaders, report_lost_majority, report_silence};
@@ -159,6 +160,7 @@ impl Consensus {
         tasks.spawn(&engine, "leave", leave(engine.clone()));
         tasks.spawn(&engine, "watch_roots", deviation::watch_roots(engine.clone()));
         tasks.spawn(&engine, "attest_tables", sealer::attest_tables(engine.clone()));
+        tasks.spawn(&engine, "keep_log_short", keep_log_short(engine.clone()));
         tasks.spawn(&engine, "find_lost_seals", find_lost_seals(engine.clone(), stored_before));
         tasks.spawn(&engine, "scrub", scrubber::scrub(engine.clone()));
         tasks.spawn(&engine, "report_leaders", report_leaders(engine.clone()));

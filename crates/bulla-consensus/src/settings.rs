@@ -83,8 +83,8 @@ impl Settings {
             replication_lag_threshold: self.lag_entries_max,
             // Snapshots are taken whenever a block is stored: see the sealer.
             snapshot_policy: openraft::SnapshotPolicy::Never,
-            max_in_snapshot_log_to_keep: self.lag_entries_max,
-            purge_batch_size: 16,
+            // Raft's own purge would take back a longer one that was asked for and still waits: see `purge`.
+            max_in_snapshot_log_to_keep: u64::MAX,
             api_channel_size: Some(256),
             // Each advance of what is committed is one. When they find no room Raft waits, and answers nobody.
             state_machine_channel_size: Some(1 << 20),

@@ -141,7 +141,7 @@ impl Consensus {
         }
         let introduced = timeout(PATIENCE, self.introduced(node_id)).await;
         let (public_key, stored_height) = introduced.map_err(|_late| MembershipError::Silent { name: name.clone() })?;
-        if !follows {
+        if !follows && !engine.has_left() {
             said(engine.raft.add_learner(node_id, EmptyNode {}, false).await);
         }
         let blocks = |height: Option<u64>| height.map_or(0, |height| height + 1);
@@ -191,8 +191,10 @@ impl Consensus {
         if !engine.follows(node_id) {
             return Ok(MemberStep::Done);
         }
-        let gone = ChangeMembers::RemoveNodes(BTreeSet::from([node_id]));
-        said(engine.raft.change_membership(gone, true).await);
+        if !engine.has_left() {
+            let gone = ChangeMembers::RemoveNodes(BTreeSet::from([node_id]));
+            said(engine.raft.change_membership(gone, true).await);
+        }
         under_way
     }
 
@@ -253,7 +255,7 @@ impl Consensus {
 pub(crate) async fn keep_voters(engine: Arc<Engine>) {
     loop {
         let change = async {
-            if let Some(voters) = engine.voters_to_be() {
+            if let Some(voters) = engine.voters_to_be().filter(|_| !engine.has_left()) {
                 tracing::info!(?voters, "the ledger has other servers; from now on these vote");
                 // One that somebody has just removed again as a learner is a learner again first.
                 let nodes = voters.iter().map(|node_id| (*node_id, EmptyNode {})).collect();
@@ -285,6 +287,11 @@ impl Engine {
     /// Whether a server gets the entries of the log.
     fn follows(&self, node_id: NodeId) -> bool {
         self.raft.metrics().borrow_watched().membership_config.membership().get_node(&node_id).is_some()
+    }
+
+    /// Whether this node is no member of Raft. One that took itself out leads for a moment longer, and may change no members.
+    fn has_left(&self) -> bool {
+        !self.follows(self.settings.node_id)
     }
 
     /// Whether a server votes, also once Raft has gone from one set of voters to the next.

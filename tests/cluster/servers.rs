@@ -191,3 +191,19 @@ async fn servers_do_not_change_where_nothing_could_be_recorded_afterwards() {
     let removed = cluster.node(leader).change_member(MemberChange::Remove(other)).await;
     assert_eq!(removed, Err(MembershipError::TooFew { servers: 2, reachable: 1 }));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_was_lost_a_moment_ago_is_not_counted_on_when_another_is_removed() {
+    // Nobody stands for election meanwhile, however busy the machine is.
+    let patient = |options: &mut NodeOptions| {
+        (options.raft.election_ms_min, options.raft.election_ms_max) = (2_000, 4_000);
+    };
+    let cluster = growing(3, patient).await;
+    hand_over(&cluster, 1, 1).await;
+    let leader = cluster.leader().await;
+    let (lost, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    cluster.set_cut(lost, true);
+    let removed = cluster.node(leader).change_member(MemberChange::Remove(other)).await;
+    assert_eq!(removed, Err(MembershipError::TooFew { servers: 2, reachable: 1 }));
+    assert_eq!(names(cluster.node(leader)).len(), 3);
+}

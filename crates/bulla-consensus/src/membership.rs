@@ -18,7 +18,7 @@ use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::impls::EmptyNode;
 use tokio::sync::oneshot;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::consensus::Consensus;
 use crate::engine::{Engine, SMALL_REQUEST};
@@ -198,12 +198,13 @@ impl Consensus {
         under_way
     }
 
-    /// How many of these servers answer.
-    fn reachable(&self, nodes: &[ConfigNode]) -> Result<usize, MembershipError> {
+    /// How many of these servers have answered something that was sent to them after `since`.
+    fn reachable(&self, nodes: &[ConfigNode], since: Instant) -> Result<usize, MembershipError> {
+        let since_ms = since.elapsed().as_millis() as u64;
         let progress = self.members_progress().ok_or(MembershipError::NoLeader)?;
         let answers = |node: &&ConfigNode| {
             let one = progress.iter().find(|one| self.engine.settings.name_of(one.node_id) == Some(&node.name));
-            one.is_some_and(|one| one.reachable)
+            one.is_some_and(|one| one.reachable && one.heard_ms.is_some_and(|heard_ms| heard_ms < since_ms))
         };
         Ok(nodes.iter().filter(answers).count())
     }
@@ -214,9 +215,11 @@ impl Consensus {
 
     /// Makes sure that enough of these servers are there to go on without any other.
     async fn see_enough_of(&self, nodes: &[ConfigNode]) -> Result<(), MembershipError> {
-        // A leader that has just come to lead has not heard of the others yet.
+        // One that answered a moment ago may be lost by now, and no change can be taken back without a majority.
+        let since = Instant::now();
         let enough = async {
-            while 2 * self.reachable(nodes)? <= nodes.len() {
+            while 2 * self.reachable(nodes, since)? <= nodes.len() {
+                self.engine.raft.trigger().heartbeat().await.map_err(|_stopped| MembershipError::NoLeader)?;
                 sleep(AGAIN).await;
             }
             Ok(())
@@ -224,7 +227,7 @@ impl Consensus {
         match timeout(PATIENCE, enough).await {
             Ok(enough) => enough,
             Err(_late) => {
-                let (servers, reachable) = (nodes.len() as u64, self.reachable(nodes)? as u64);
+                let (servers, reachable) = (nodes.len() as u64, self.reachable(nodes, since)? as u64);
                 Err(MembershipError::TooFew { servers, reachable })
             }
         }

@@ -7,6 +7,7 @@ mod entropy;
 
 use std::io::Write as _;
 use std::process::ExitCode;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bulla_tests::arguments::Arguments;
@@ -26,7 +27,10 @@ fn main() -> ExitCode {
                     println!("{what}");
                 }
             };
-            World::new(seed, bug, Box::new(say)).run()
+            let panicked = first_panic();
+            let mut report = World::new(seed, bug, Box::new(say)).run();
+            report.broken.extend(panicked.get().map(|what| (seed, format!("no panic: a task {what}"))));
+            report
         }
         None => {
             let program = std::env::current_exe().expect("this program has a path");
@@ -41,4 +45,16 @@ fn main() -> ExitCode {
     let told = if is_for_machines { report.to_json().to_string() } else { report.to_string() };
     writeln!(std::io::stdout(), "{told}").expect("somebody reads it");
     if report.broken.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Where the first panic from now on is told. Its server would end and be started again, like one that was killed, and the run
+/// would pass.
+fn first_panic() -> Arc<OnceLock<String>> {
+    let first = Arc::new(OnceLock::new());
+    let (noted, tell) = (first.clone(), std::panic::take_hook());
+    std::panic::set_hook(Box::new(move |panic| {
+        noted.get_or_init(|| panic.to_string().replace('\n', " "));
+        tell(panic);
+    }));
+    first
 }

@@ -2,6 +2,9 @@
 //!
 //! Only [`Workers::Simulated`](crate::Workers) can have one.
 
+use bulla_sealing::{Attestation, Checkpoint, cosign};
+use bulla_storage::Store;
+
 /// A bug that is planted in a simulated server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Bug {
@@ -11,6 +14,8 @@ pub enum Bug {
     VoteNotWritten,
     /// A root is signed without the guard.
     GuardLeftOut,
+    /// A table is attested to before it is stored.
+    AttestsUnstored,
     /// Every server is let in, whatever it has forgotten.
     FenceOpen,
     /// A server applies what came together in an order of its own.
@@ -19,4 +24,15 @@ pub enum Bug {
     LogKeepsErased,
     /// A server denies what it does not have, whatever the others have.
     DeniesUnasked,
+}
+
+/// Signs a closed table as it stands in memory, if it is not stored yet.
+pub(crate) fn attest_unstored(store: &Store, height: u64, now_us: u64) -> Option<Attestation> {
+    let (ledger, identity) = (store.ledger(), store.identity());
+    if Some(height) <= ledger.durable().height {
+        return None;
+    }
+    let table = ledger.sealing_status().closed.into_iter().find(|table| table.height == height)?;
+    let checkpoint = Checkpoint { origin: ledger.configuration().origin, size: table.size, root: table.root };
+    Some(cosign(&identity.node_key, &identity.node_name, &checkpoint, now_us / 1_000_000))
 }

@@ -18,7 +18,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 use crate::command;
 use crate::engine::Engine;
 use crate::event::Event;
-use crate::planted::Bug;
+use crate::planted::{Bug, attest_unstored};
 use crate::quarantine::QuarantineDoor;
 use crate::settings::Clock;
 use crate::state_machine::Progress;
@@ -123,7 +123,8 @@ impl Attester {
         let store = &self.engine.store;
         let stored_height = store.ledger().durable().height;
         let mut mine = store.ledger().unsigned_by(&store.identity().node_name);
-        mine.retain(|height, _| Some(*height) <= stored_height);
+        let is_early = self.engine.settings.workers.have(Bug::AttestsUnstored);
+        mine.retain(|height, _| is_early || Some(*height) <= stored_height);
         self.signed.retain(|height, _| mine.contains_key(height));
         for tables in Vec::from_iter(mine).chunks(ATTESTED_TOGETHER) {
             let commands = self.sign_each(tables).await;
@@ -178,6 +179,11 @@ impl Attester {
 
     async fn sign(&self, height: u64, closed_us: u64) -> Result<Attestation, NotSigned> {
         let (store, clock) = (self.engine.store.clone(), self.engine.settings.clock.clone());
+        if self.engine.settings.workers.have(Bug::AttestsUnstored)
+            && let Some(attestation) = attest_unstored(&store, height, clock())
+        {
+            return Ok(attestation);
+        }
         // Nobody else could have told a server alone the time.
         let ahead_s_max = if self.engine.voters().len() == 1 { u64::MAX } else { CLOCK_AHEAD_S_MAX };
         let is_guarded = !self.engine.settings.workers.have(Bug::GuardLeftOut);

@@ -8,7 +8,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::ReadPolicy;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::engine::{AskError, Engine};
+use crate::engine::Engine;
 use crate::message::{Reply, Request};
 use crate::planted::Bug;
 use crate::transport::NodeId;
@@ -83,14 +83,6 @@ impl Engine {
     async fn log_length_at(&self, leader: NodeId) -> Option<u64> {
         match self.ask_leader(leader, &Request::LogLength).await {
             Ok((Reply::LogLength(entries), _)) => Some(entries),
-            // A server of the version before does not understand that, and is believed without a majority.
-            Err(AskError::Failed(_)) => match self.ask_leader(leader, &Request::Members).await {
-                Ok((Reply::Members(members), _)) => {
-                    let mine = members.into_iter().find(|member| member.node_id == self.settings.node_id)?;
-                    Some(mine.matched_index.map_or(0, |index| index + 1) + mine.lag_entries)
-                }
-                _ => None,
-            },
             _ => None,
         }
     }

@@ -186,3 +186,18 @@ fn named(name: &str) -> Named {
 fn asset(number: u64) -> Named {
     named(&format!("tag:LAPTOP-{number:04}"))
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_without_a_majority_answers_plain_reads_and_no_linearizable_ones() {
+    let mut cluster = ProcessCluster::start(PROGRAM, 3).await;
+    cluster.succeed(&["party", "add", "Central stores", "--wait", "sealed"]).await;
+    let linearizable = ["party", "list", "--linearizable"];
+    assert!(cluster.succeed(&linearizable).await.contains("Central stores"));
+    // The last attempt of a command is at the last server.
+    cluster.kill(1).await;
+    cluster.kill(2).await;
+    assert!(cluster.succeed(&["party", "list"]).await.contains("Central stores"));
+    let refused = cluster.run(&linearizable).await;
+    let words = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && words.contains("reaches no leader with a majority"), "{words}");
+}

@@ -4,9 +4,11 @@ mod http_server;
 
 use std::time::Duration;
 
+use axum::body::Body;
+use axum::http::Request;
 use bulla_node::{LocalNetwork, Member, Node, NodeId, NodeOptions, found, identity_files};
 use bulla_sealing::{Fate, VerifiedPromise, verify_promise};
-use http_server::TestServer;
+use http_server::{Answer, TestServer};
 use serde_json::{Value, json};
 
 /// Long enough that no wait of a test ends by it, unless the test fails.
@@ -154,6 +156,52 @@ async fn a_leader_that_was_cut_off_does_not_deny_what_the_others_recorded_since(
     let path = format!("/v1/records/{}", recorded["record_id"].as_str().unwrap());
     leader.get(&path).await.refused(503, "not_ready");
     leader.get(&format!("{path}/promise")).await.refused(503, "not_ready");
+}
+
+/// Asks for a kind of read.
+async fn read(server: &TestServer, kind: &str, path: &str) -> Answer {
+    server.send(Request::get(path).header("Bulla-Read", kind).body(Body::empty()).unwrap()).await
+}
+
+/// What a linearizable read gives, once the server can make one.
+async fn newest(server: &TestServer, path: &str) -> Value {
+    let answered = async {
+        loop {
+            match read(server, "linearizable", path).await {
+                answer if answer.status == 503 => tokio::task::yield_now().await,
+                answer => return answer.recorded(),
+            }
+        }
+    };
+    tokio::time::timeout(PATIENCE, answered).await.expect("it is not behind for long")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_linearizable_read_has_all_that_was_acknowledged_or_is_refused_also_by_a_leader_that_was_cut_off() {
+    let cluster = Cluster::start(|_| {}).await;
+    let (leader, follower) = cluster.roles().await;
+    leader.furnish().await;
+    let path = "/v1/assets/copper/positions";
+    let issue = json!({"act": "issue", "asset": "copper", "to": "workshop", "quantity": "1.5"});
+    leader.post("/v1/transfers", &issue).await.recorded();
+    let before = newest(follower, path).await;
+
+    cluster.network.set_cut(leader.node.options().node_id, true);
+    follower.post("/v1/transfers", &issue).await.recorded();
+    let after = newest(follower, path).await;
+    assert_ne!(before, after);
+    assert_eq!(leader.get(path).await.recorded(), before, "a plain read is of the server's own copy");
+    assert_eq!(read(leader, "local", path).await.recorded(), before);
+    for path in [path, "/v1/assets/copper", "/v1/parties"] {
+        read(leader, "linearizable", path).await.refused(503, "not_ready");
+    }
+    read(leader, "linearisable", path).await.refused(400, "unknown_read");
+    for path in ["/livez", "/v1/cluster"] {
+        assert_eq!(read(leader, "linearizable", path).await.status, 200, "{path} is about the server");
+    }
+
+    cluster.network.set_cut(leader.node.options().node_id, false);
+    assert_eq!(newest(leader, path).await, after);
 }
 
 /// An import would issue it once more.

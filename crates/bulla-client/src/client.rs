@@ -33,6 +33,9 @@ pub struct ClientOptions {
     /// The keys that a receipt or checkpoint must be signed with. It comes from the caller, never
     /// from the server: a server that could choose the keys could prove anything.
     pub policy: Option<Policy>,
+    /// Whether reads of the ledger have all that any server acknowledged before. A server that cannot make sure of that
+    /// refuses, and the next one is asked. Otherwise each answers from its own copy, however old.
+    pub linearizable: bool,
     /// Attempts for one call, over all endpoints; at least 1.
     pub attempts_max: u32,
     /// Time for one attempt, of which five seconds at most to connect. A call that waits for sealing takes as long as the
@@ -48,6 +51,7 @@ impl ClientOptions {
             authority: None,
             token: None,
             policy: None,
+            linearizable: false,
             attempts_max: 6,
             timeout: Duration::from_secs(40),
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bulla_sealing::Policy;
 use bytes::{Bytes, BytesMut};
-use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue, LOCATION, RETRY_AFTER};
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, LOCATION, RETRY_AFTER};
 use reqwest::redirect;
 use reqwest::{RequestBuilder, Url};
 use serde::de::DeserializeOwned;
@@ -80,6 +80,10 @@ impl Exchange {
                 return Err(ClientError::TokenInTheClear { endpoint: endpoint.to_string() });
             }
             http = http.default_headers(bearer(token)?);
+        }
+        if options.linearizable {
+            let read = (HeaderName::from_static("bulla-read"), HeaderValue::from_static("linearizable"));
+            http = http.default_headers(HeaderMap::from_iter([read]));
         }
         if endpoints.iter().any(is_this_machine) {
             // A proxy is another machine: it could read the token, and does not reach this one. The other endpoints do without

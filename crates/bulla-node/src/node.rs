@@ -199,6 +199,8 @@ impl Node {
 
     /// Waits until this node has applied all that the leader's log has now, at most `limit`; whether it has. What is unknown to
     /// it then was not recorded before this was called. False when nobody leads.
+    ///
+    /// A read that follows it is linearizable; any other is of this node's own copy, however old that is.
     pub async fn catch_up(&self, limit: Duration) -> bool {
         self.0.member.catch_up(limit).await
     }

@@ -31,6 +31,10 @@ pub(crate) struct Servers {
     /// The file with your token, for servers that ask for one [env: BULLA_TOKEN, the token itself]
     #[arg(long, global = true, help_heading = "Which cluster", value_name = "FILE")]
     token_file: Option<PathBuf>,
+    /// Read all that any server has acknowledged, or fail; without it a server answers from its own
+    /// copy, which is old while it is cut off from the others
+    #[arg(long, global = true, help_heading = "Which cluster")]
+    linearizable: bool,
 }
 
 // The environment is read here and not by clap, which would then show these in every line of
@@ -69,7 +73,7 @@ impl Servers {
                 "{url:?} is no URL of a server: those begin with http:// or https://, such as {SERVER}"
             )));
         }
-        let mut options = ClientOptions::new(urls);
+        let mut options = ClientOptions { linearizable: self.linearizable, ..ClientOptions::new(urls) };
         if let Some(path) = self.ca.clone().or_else(|| file_in("BULLA_CA")) {
             let text = std::fs::read_to_string(&path).map_err(|error| {
                 Failure::caused(format_args!("cannot read the authority's certificate {}", path.display()), &error)

@@ -11,7 +11,7 @@ use super::errors::{ApiError, Cause};
 use super::prepare::{Preparation, needs_lookup};
 
 /// How long a follower waits for a record that its leader has and it has not.
-const CATCH_UP: Duration = Duration::from_secs(1);
+pub(super) const CATCH_UP: Duration = Duration::from_secs(1);
 
 /// One item for each request, in their order, or what is wrong with it.
 ///

@@ -83,6 +83,8 @@ pub(crate) enum Fault {
     BadQuantity,
     /// The header `Bulla-Ledger` names another ledger.
     WrongLedger,
+    /// The header `Bulla-Read` is neither `local` nor `linearizable`.
+    UnknownRead,
     /// More transfers in a batch than allowed.
     TooManyTransfers,
     /// A longer body than allowed.
@@ -402,6 +404,7 @@ fn request(fault: Fault) -> (StatusCode, &'static str, bool) {
         Fault::BadName => (StatusCode::UNPROCESSABLE_ENTITY, "bad_name", false),
         Fault::BadQuantity => (StatusCode::UNPROCESSABLE_ENTITY, "bad_quantity", false),
         Fault::WrongLedger => (StatusCode::CONFLICT, "wrong_ledger", false),
+        Fault::UnknownRead => (StatusCode::BAD_REQUEST, "unknown_read", false),
         Fault::TooManyTransfers => too_many_transfers(),
         Fault::BodyTooLarge => (StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", false),
         Fault::BodyTooSlow => (StatusCode::REQUEST_TIMEOUT, "body_too_slow", true),

@@ -18,6 +18,7 @@ mod descriptors;
 mod erase;
 mod errors;
 mod extract;
+mod fresh;
 mod home;
 mod metrics;
 mod openapi;

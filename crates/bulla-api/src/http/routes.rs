@@ -18,7 +18,7 @@ use super::read::{assets, backup, blocks, cluster, incidents, parties, proofs, r
 use super::remembered::Remembered;
 use super::room::Room;
 use super::servers::Changing;
-use super::{caller, erase, home, metrics, openapi, promise, scrub, servers, write};
+use super::{caller, erase, fresh, home, metrics, openapi, promise, scrub, servers, write};
 use crate::access::{Access, Role};
 use crate::timestamped::Timestamps;
 use crate::witnessed::Witnesses;
@@ -31,6 +31,15 @@ pub(super) struct Route {
     pub(super) path: &'static str,
     pub(super) methods: Methods,
     handler: fn() -> MethodRouter<App>,
+}
+
+impl Route {
+    /// Whether a GET tells what the ledger holds. What is public is of sealed blocks and their keys, and a server tells of
+    /// itself however it is.
+    pub(super) fn reads_the_ledger(&self) -> bool {
+        let is_about_the_server = ["/metrics", "/v1/cluster"].contains(&self.path);
+        !is_about_the_server && self.methods.iter().any(|(method, role)| *method == "GET" && *role != PUBLIC)
+    }
 }
 
 /// Methods, each with the role that a caller needs where tokens are asked for. What is not listed does not exist.
@@ -119,8 +128,9 @@ pub(crate) fn router_with(node: Node, witnesses: Witnesses, timestamps: Timestam
     });
     ROUTES
         .iter()
-        .fold(Router::new(), |router, Route { path, methods, handler }| {
-            router.route(path, caller::ask((handler)(), methods, tokens.clone()))
+        .fold(Router::new(), |router, route| {
+            let handlers = fresh::ask((route.handler)(), route, &app);
+            router.route(route.path, caller::ask(handlers, route.methods, tokens.clone()))
         })
         .fallback(unknown_route)
         .method_not_allowed_fallback(method_not_allowed)

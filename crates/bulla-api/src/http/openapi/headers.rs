@@ -4,6 +4,9 @@ use utoipa::Modify;
 use utoipa::openapi::path::{Operation, Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::{HeaderBuilder, ObjectBuilder, OpenApi, RefOr, Required, Response, Type};
 
+use crate::http::fresh::READ_HEADER;
+use crate::http::routes::ROUTES;
+
 /// Says of every operation which headers it takes and answers.
 pub(super) struct Headers;
 
@@ -13,8 +16,16 @@ impl Modify for Headers {
             let operations = [&mut path.get, &mut path.put, &mut path.post, &mut path.delete];
             operations.into_iter().flatten().for_each(describe);
         }
+        for route in ROUTES.iter().filter(|route| route.reads_the_ledger()) {
+            if let Some(read) = description.paths.paths.get_mut(route.path).and_then(|path| path.get.as_mut()) {
+                read.parameters.get_or_insert_default().push(asked(READ_HEADER, HOW_NEW));
+            }
+        }
     }
 }
+
+const HOW_NEW: &str = "`linearizable`: the server first gets all that any server has acknowledged, or answers 503 \
+    `not_ready`. `local`, as without this header: it reads its own copy, however old.";
 
 fn describe(operation: &mut Operation) {
     let parameters = operation.parameters.get_or_insert_default();
@@ -83,6 +94,15 @@ mod tests {
             assert!(takes(&operation, "Bulla-Ledger"), "{path}");
             let asks_for_tokens = operation["security"] != serde_json::json!([]);
             assert_eq!(operation["responses"]["401"].is_object(), asks_for_tokens, "{path}");
+        }
+    }
+
+    #[test]
+    fn reads_of_the_ledger_say_that_they_can_be_linearizable() {
+        let reads = operations().into_iter().filter(|(_, operation)| takes(operation, "Bulla-Read"));
+        let paths: Vec<String> = reads.map(|(path, _)| path).collect();
+        for (path, can) in [("/v1/assets/{id}", true), ("/v1/cluster", false), ("/checkpoint", false)] {
+            assert_eq!(paths.iter().any(|one| one == path), can, "{path}");
         }
     }
 

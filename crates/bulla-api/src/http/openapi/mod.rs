@@ -30,7 +30,8 @@ use headers::Headers;
             of which `Problem` lists all; \
             `retryable` says whether the same request, under the same record id, may succeed later. Lists come \
             in pages. The header `Bulla-Ledger` may name the ledger that a request is meant for; another ledger \
-            refuses it.\n\nA server may be a moment behind the one that answered a write. What the write changed \
+            refuses it.\n\nA read is of the server's own copy, unless it has the header `Bulla-Read: linearizable`. That copy may be \
+            a moment behind the server that answered a write, and far behind while it is cut off. What the write changed \
             has a `last_leaf` of at least the `leaf_index` of that answer; with a lower one it is from before: ask again.\n\nServers that other machines can reach ask for a token; the role that each operation \
             needs stands with it."
     ),

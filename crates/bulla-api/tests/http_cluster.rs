@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::Request;
-use bulla_node::{LocalNetwork, Member, Node, NodeId, NodeOptions, found, identity_files};
+use bulla_node::{LocalNetwork, Member, MemberChange, MemberStep, Node, NodeId, NodeOptions, found, identity_files};
 use bulla_sealing::{Fate, VerifiedPromise, verify_promise};
 use http_server::{Answer, TestServer};
 use serde_json::{Value, json};
@@ -286,4 +286,43 @@ async fn promises_are_given_to_those_who_ask_and_kept_by_receipts() {
 
     let unknown = follower.get(&format!("/v1/records/{}/promise", http_server::record_id())).await;
     unknown.refused(404, "unknown_record");
+}
+
+/// It would show for ever who held something then, and payloads that were erased since.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_was_removed_answers_no_reads_until_it_is_added_again() {
+    let cluster = Cluster::start(|_| {}).await;
+    let (stays, goes) = cluster.roles().await;
+    let node_id = goes.node.options().node_id;
+    let recorded = goes.post("/v1/parties?wait=sealed", &json!({"party": "canteen"})).await.recorded();
+    let record = format!("/v1/records/{}?payload=true", recorded["record_id"].as_str().unwrap());
+    let change = async |change| {
+        until("it is done", async || stays.node.change_member(change).await == Ok(MemberStep::Done)).await;
+    };
+    // It learns it from the log, or from the others when it is back.
+    for is_away in [false, true] {
+        cluster.network.set_cut(node_id, is_away);
+        change(MemberChange::Remove(node_id)).await;
+        cluster.network.set_cut(node_id, false);
+        until("it refuses", async || goes.get(&record).await.status != 200).await;
+        for path in [&record, "/v1/parties", "/v1/backup/0/side", "/readyz"] {
+            assert!(goes.get(path).await.refused(503, "removed").retryable, "another server answers {path}");
+        }
+        for path in ["/livez", "/metrics", "/v1/cluster"] {
+            assert_eq!(goes.get(path).await.status, 200, "{path} is about the server");
+        }
+        change(MemberChange::Add(node_id)).await;
+        until("it has all that the others have", async || goes.node.catch_up(PATIENCE).await).await;
+        goes.get(&record).await.recorded();
+    }
+}
+
+async fn until(claim: &str, holds: impl AsyncFn() -> bool) {
+    let held = async {
+        let mut looks = tokio::time::interval(Duration::from_millis(10));
+        while !holds().await {
+            looks.tick().await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, held).await.unwrap_or_else(|_| panic!("it never came true that {claim}"));
 }

@@ -9,11 +9,11 @@
 //! ```
 
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, RwLock, Weak};
 use std::time::Duration;
 
 use bulla_ledger::RecordId;
+use bulla_sealing::ConfigLeaf;
 use bulla_storage::{Answer, Batch, Quarantine, QuarantineReason, Store};
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -64,8 +64,8 @@ struct Inner {
     run: RwLock<Option<Consensus>>,
     /// While it does not.
     quarantine: watch::Sender<Option<QuarantineStatus>>,
-    /// Whether the others say that it does not belong to the ledger any more, and its own blocks do not know.
-    is_removed: AtomicBool,
+    /// The number of the configuration that it knew when the others said that it does not belong to the ledger any more.
+    removed_after: RwLock<Option<u64>>,
     stop: watch::Sender<bool>,
     ended: watch::Sender<bool>,
     /// Taken by whoever waits for its end.
@@ -96,7 +96,7 @@ impl Member {
             channels: Channels::default(),
             run: RwLock::default(),
             quarantine: watch::Sender::default(),
-            is_removed: AtomicBool::default(),
+            removed_after: RwLock::default(),
             stop: watch::Sender::new(false),
             ended: watch::Sender::new(false),
             supervisor: Mutex::default(),
@@ -152,13 +152,14 @@ impl Member {
     /// Asks the others whether this member was removed, while no leader counts it among the servers: whoever was down then is
     /// told by nobody.
     async fn hear_of_removal(&self, run: &Consensus) -> std::convert::Infallible {
-        let Inner { settings, store, fence, is_removed, .. } = &*self.0;
+        let Inner { settings, store, fence, removed_after, .. } = &*self.0;
         let hearsay = Hearsay { settings, store, fence };
         loop {
             sleep(Duration::from_millis(COUNTED_AFTER_ELECTIONS * settings.election_ms_max)).await;
+            let known = store.ledger().configuration().config_seq;
             if run.is_counted().await {
-                is_removed.store(false, Ordering::Relaxed);
-            } else if hearsay.is_removed().await && !is_removed.swap(true, Ordering::Relaxed) {
+                *removed_after.write().expect(NO_PANIC) = None;
+            } else if hearsay.is_removed().await && removed_after.write().expect(NO_PANIC).replace(known).is_none() {
                 tracing::warn!("this server was removed from the ledger: add it with `bulla cluster add`, or stop it");
             }
         }
@@ -256,12 +257,23 @@ impl Member {
         }
     }
 
+    /// Whether this member knows that it belongs to the ledger no more: from its own log, or from the others.
+    pub fn is_removed(&self) -> bool {
+        let (ledger, name) = (self.0.store.ledger(), &self.0.store.identity().node_name);
+        let belongs = |config: &ConfigLeaf| config.nodes.iter().any(|node| node.name == *name);
+        let known = ledger.configuration();
+        match belongs(&known) {
+            true => *self.0.removed_after.read().expect(NO_PANIC) == Some(known.config_seq),
+            false => ledger.configurations().iter().any(|earlier| earlier.origin == known.origin && belongs(earlier)),
+        }
+    }
+
     /// The cluster as this node sees it; asks the leader about the other members.
     pub async fn status(&self) -> ClusterStatus {
         match (self.run(), self.quarantine()) {
             (Some(run), None) => {
                 let mut status = run.status().await;
-                let is_removed = self.0.is_removed.load(Ordering::Relaxed);
+                let is_removed = self.0.removed_after.read().expect(NO_PANIC).is_some();
                 // Once a leader tells of it, it was added again.
                 let gone = |member: &MemberStatus| member.node_id == status.node_id && member.progress.is_none();
                 status.members.retain(|member| !(is_removed && gone(member)));

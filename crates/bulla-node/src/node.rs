@@ -205,6 +205,11 @@ impl Node {
         self.0.member.catch_up(limit).await
     }
 
+    /// Whether this node knows that it was removed from the ledger. Its copy gets no newer then, and nothing is erased in it.
+    pub fn is_removed(&self) -> bool {
+        self.0.member.is_removed()
+    }
+
     /// Waits until a leader is known, at most `limit`; whether one is.
     pub async fn wait_leader(&self, limit: Duration) -> bool {
         self.0.member.wait_leader(limit).await.is_some()

@@ -40,6 +40,8 @@ pub(crate) enum Cause {
     Overloaded(Overload),
     /// This node reaches no leader with a majority, so it cannot record.
     NotReady,
+    /// This node belongs to the ledger no more.
+    Removed,
     /// This node rebuilds its ledger, so it takes no part.
     Quarantined {
         /// Why.
@@ -193,6 +195,7 @@ impl ApiError {
             Cause::TimedOut => (StatusCode::SERVICE_UNAVAILABLE, "timed_out", true),
             Cause::Overloaded(_) => (StatusCode::TOO_MANY_REQUESTS, "overloaded", true),
             Cause::NotReady => (StatusCode::SERVICE_UNAVAILABLE, "not_ready", true),
+            Cause::Removed => (StatusCode::SERVICE_UNAVAILABLE, "removed", true),
             Cause::Internal(_) => (StatusCode::INTERNAL_SERVER_ERROR, "internal_error", true),
         };
         Problem {
@@ -245,6 +248,9 @@ impl ApiError {
             Cause::NotReady => {
                 "this node reaches no leader with a majority of the servers, or is far behind it; ask another one, or later".to_owned()
             }
+            Cause::Removed => "this server was removed from the ledger, and its copy gets no newer; ask another one; its \
+                 operator stops it, or adds it again with `bulla cluster add`"
+                .to_owned(),
             Cause::Internal(_) => "this node failed to answer; its log says why".to_owned(),
         }
     }

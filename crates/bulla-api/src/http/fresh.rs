@@ -24,6 +24,10 @@ pub(super) fn ask(handlers: MethodRouter<App>, route: &Route, app: &App) -> Meth
 
 async fn new_enough(State(app): State<App>, request: Request, next: Next) -> Result<Response, ApiError> {
     if [Method::GET, Method::HEAD].contains(request.method()) {
+        // Its copy never gets newer: it would go on telling payloads that were erased since.
+        if app.node.is_removed() {
+            return Err(Cause::Removed.into());
+        }
         if is_linearizable(request.headers())? && !app.node.catch_up(CATCH_UP).await {
             return Err(Cause::NotReady.into());
         }

@@ -57,6 +57,7 @@ pub(crate) async fn ready(State(app): State<App>) -> Result<&'static str, ApiErr
     // Anybody may ask, as often as they like.
     match app.node.quarantine() {
         Some(QuarantineStatus { reason, waits_for, .. }) => Err(Cause::Quarantined { reason, waits_for }.into()),
+        None if app.node.is_removed() => Err(Cause::Removed.into()),
         None if app.node.leader().await.is_some() => Ok("ready\n"),
         None => Err(Cause::NotReady.into()),
     }

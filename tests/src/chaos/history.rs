@@ -50,7 +50,7 @@ impl History {
     }
 
     /// All that was acknowledged stands at every server where it was said, in an order that fits the clock; all of it is
-    /// sealed, and the ledger verifies.
+    /// sealed, receipts prove it, and the ledger verifies.
     ///
     /// # Panics
     /// When that is not so.
@@ -63,6 +63,7 @@ impl History {
             let sealed = async || server.receipt(last.record_id, false).await.ok();
             until("the last record is sealed at every server", sealed).await;
         }
+        self.check_receipts(cluster).await;
         std::fs::write(cluster.directory().join("policy.txt"), cluster.policy().to_text()).expect("a file");
         cluster.succeed(&["verify", "--policy", "policy.txt"]).await;
     }
@@ -100,7 +101,26 @@ impl History {
         };
         iter(&self.0).for_each_concurrent(READERS, check).await;
     }
+
+    /// Receipts verify, and prove the place that was told. The servers give them in turn.
+    ///
+    /// # Panics
+    /// When one does not.
+    async fn check_receipts(&self, cluster: &ProcessCluster) {
+        let servers: Vec<Client> =
+            cluster.config().nodes.iter().map(|node| cluster.client_of_server(node.id)).collect();
+        let calls = self.0.iter().step_by(self.0.len().div_ceil(RECEIPTS_MAX));
+        let check = async |(call, server): (&Answered, &Client)| {
+            let proven = server.receipt(call.record_id, false).await;
+            let proven = proven.unwrap_or_else(|error| panic!("{call:?} has no receipt: {error:?}"));
+            assert_eq!(proven.verified.leaf_index, call.leaf_index, "{call:?}");
+        };
+        iter(calls.zip(servers.iter().cycle())).for_each_concurrent(READERS, check).await;
+    }
 }
+
+/// Of a longer history no more receipts are verified than these, evenly spread.
+const RECEIPTS_MAX: usize = 2_000;
 
 /// Records that are asked for at the same time.
 const READERS: usize = 16;

@@ -5,5 +5,6 @@ mod clocks;
 mod disks;
 mod faults;
 mod five;
+mod kills;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_bulla-under-test");

@@ -1,5 +1,6 @@
-//! What ails one server alone: a disk that fails, a clock that is wrong.
+//! What ails one server alone: a disk that fails, a kill in the middle of a write, a clock that is wrong.
 
+use std::path::PathBuf;
 use std::process::Stdio;
 
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -10,8 +11,22 @@ use tokio::process::{Child, Command};
 /// # Errors
 /// Why that cannot be had here.
 pub async fn fail_disk(pid: u32) -> Result<Child, String> {
+    at_fsync(pid, &[], "error=EIO").await
+}
+
+/// Kills this process when one of its threads comes to its `nth` fsync of these files, if what is returned is kept so long.
+///
+/// # Errors
+/// Why that cannot be had here.
+pub async fn kill_at_fsync(pid: u32, files: &[PathBuf], nth: u32) -> Result<Child, String> {
+    at_fsync(pid, files, &format!("signal=KILL:when={nth}")).await
+}
+
+/// Has something happen at the fsyncs of these files, or of all if none is named.
+async fn at_fsync(pid: u32, files: &[PathBuf], what: &str) -> Result<Child, String> {
     let mut strace = Command::new("strace");
-    strace.args(["--follow-forks", "--trace=fsync,fdatasync", "--inject=fsync,fdatasync:error=EIO"]);
+    strace.args(files.iter().map(|file| format!("--trace-path={}", file.display())));
+    strace.args(["--follow-forks", "--trace=fsync,fdatasync", &format!("--inject=fsync,fdatasync:{what}")]);
     strace.args(["--output=/dev/null", "--attach", &pid.to_string()]);
     let strace = strace.stdin(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).spawn();
     let mut strace = strace.map_err(|error| format!("the program strace, which makes an fsync fail: {error}"))?;

@@ -12,7 +12,7 @@ mod report;
 mod site;
 mod soak;
 
-pub use ailments::{fail_disk, hour_behind};
+pub use ailments::{fail_disk, hour_behind, kill_at_fsync};
 pub use cables::{Cables, host};
 pub use fault::{ENOUGH, Fault};
 pub use history::{Answered, Fared, History};

@@ -96,13 +96,10 @@ fn check_ids(transfer: &Transfer) -> Result<(), Rejection> {
             _ => {}
         }
     }
-    let unused =
-        [Rejection::AssetMustBeNil, Rejection::PartyMustBeNil(Side::From), Rejection::PartyMustBeNil(Side::To)];
-    for ((holds, nil), rejection) in held.into_iter().zip(nil).zip(unused) {
-        if holds == Holds::Nil && !nil {
-            return Err(rejection);
-        }
-    }
+    let unused = |at: usize, rejection| if held[at] == Holds::Nil && !nil[at] { Err(rejection) } else { Ok(()) };
+    unused(0, Rejection::AssetMustBeNil)?;
+    unused(1, Rejection::PartyMustBeNil(Side::From))?;
+    unused(2, Rejection::PartyMustBeNil(Side::To))?;
     if transfer.act == Act::Transfer && transfer.from == transfer.to {
         return Err(Rejection::SameParty);
     }

@@ -236,38 +236,39 @@ impl<'a> Sections<'a> {
 
     /// The first leaf that does not have the length that the file states for it, or from `hashed` on the hash.
     fn first_wrong_leaf(&self, layout: &Layout, first_leaf: u64, hashed: u64) -> Option<String> {
-        let ends = self.ends.chunks_exact(4).map(|end| u32::from_be_bytes(end.try_into().expect("4 bytes")) as usize);
-        let (mut leaves, mut start) = (Vec::with_capacity(ends.len()), 0);
-        let mut wrong_length = None;
-        for (place, end) in (0_u64..).zip(ends) {
-            let stored = self.leaves.get(start..).and_then(|rest| {
-                let (length, rest) = rest.split_first_chunk::<LENGTH_BYTES>()?;
-                rest.get(..u16::from_be_bytes(*length).into())
-            });
-            let Some(leaf) = stored.filter(|leaf| start + LENGTH_BYTES + leaf.len() == end) else {
-                let (leaf_index, at, says) =
-                    (first_leaf + place, layout.leaves + start as u64, layout.ends + 4 * place);
-                wrong_length =
-                    Some(format!("leaf {leaf_index} has another length at byte {at} than its end at byte {says} says"));
-                break;
-            };
-            leaves.push(leaf);
-            start = end;
+        let (count, stated) = (self.ends.len() / 4, self.hashes.as_chunks().0);
+        let named = |place: usize| (first_leaf + place as u64, layout.leaves + self.start(place) as u64);
+        // A few at a time, so that each comes from memory once.
+        for first in (0..count).step_by(TOGETHER) {
+            let mut places = first..count.min(first + TOGETHER);
+            let mut leaves = Vec::with_capacity(TOGETHER);
+            leaves.extend(places.clone().map_while(|place| self.leaf(place)));
+            let skipped = hashed.saturating_sub(first_leaf + first as u64).min(leaves.len() as u64) as usize;
+            let mut hashes = (first + skipped..).zip(leaf_hashes(leaves[skipped..].iter().copied()));
+            if let Some((place, _)) = hashes.find(|(place, hash)| hash.0 != stated[*place]) {
+                let ((leaf_index, at), says) = (named(place), layout.hashes + 32 * place as u64);
+                return Some(format!("leaf {leaf_index} at byte {at} does not have the hash at byte {says}"));
+            }
+            if let Some(place) = places.nth(leaves.len()) {
+                let ((leaf_index, at), says) = (named(place), layout.ends + 4 * place as u64);
+                return Some(format!(
+                    "leaf {leaf_index} has another length at byte {at} than its end at byte {says} says"
+                ));
+            }
         }
-        let skipped = hashed.saturating_sub(first_leaf).min(leaves.len() as u64);
-        let hashes = leaf_hashes(leaves[skipped as usize..].iter().copied());
-        let wrong_hash = (skipped..).zip(hashes.iter().zip(self.hashes().skip(skipped as usize)));
-        if let Some((place, _)) = wrong_hash.into_iter().find(|(_, (hash, stored))| *hash != stored) {
-            let before: usize = leaves[..place as usize].iter().map(|leaf| LENGTH_BYTES + leaf.len()).sum();
-            let (leaf_index, at, says) =
-                (first_leaf + place, layout.leaves + before as u64, layout.hashes + 32 * place);
-            return Some(format!("leaf {leaf_index} at byte {at} does not have the hash at byte {says}"));
-        }
-        if wrong_length.is_some() {
-            return wrong_length;
-        }
-        let left = self.leaves.len() - start;
-        (left > 0).then(|| format!("{left} bytes at byte {} belong to no leaf", layout.leaves + start as u64))
+        let (left, (_, at)) = (self.leaves.len() - self.start(count), named(count));
+        (left > 0).then(|| format!("{left} bytes at byte {at} belong to no leaf"))
+    }
+
+    /// The leaf at a place, if its length fits where the file says that it begins and ends.
+    fn leaf(&self, place: usize) -> Option<&[u8]> {
+        let (length, leaf) = self.leaves.get(self.start(place)..self.start(place + 1))?.split_first_chunk()?;
+        (usize::from(u16::from_be_bytes(*length)) == leaf.len()).then_some(leaf)
+    }
+
+    /// Where the leaf before this place ends.
+    fn start(&self, place: usize) -> usize {
+        place.checked_sub(1).map_or(0, |before| u32::from_be_bytes(self.ends.as_chunks().0[before]) as usize)
     }
 }
 
@@ -288,6 +289,8 @@ fn name(directory: &DiskPath, height: u64) -> DiskPath {
     directory.join(format!("{height:010}.block"))
 }
 
+/// Leaves that stay next to a processor's core while they are checked.
+const TOGETHER: usize = 64;
 /// Beyond this many the disk is slower than the hashing.
 const THREADS_MAX: usize = 16;
 

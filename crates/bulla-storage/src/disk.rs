@@ -22,6 +22,14 @@ pub trait Disk: Debug + Send + Sync + 'static {
     /// directory has every payload.
     fn open(&self, path: &Path, access: Access) -> io::Result<Box<dyn StorageBackend>>;
 
+    /// All of a file.
+    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
+        let file = self.open(path, Access::Read)?;
+        let mut bytes = vec![0; file.len()? as usize];
+        file.read(0, &mut bytes)?;
+        Ok(bytes)
+    }
+
     /// What is at this path.
     fn look(&self, path: &Path) -> io::Result<Found>;
 
@@ -160,10 +168,7 @@ impl DiskPath {
 
     /// The whole file.
     pub(crate) fn read(&self) -> io::Result<Vec<u8>> {
-        let file = self.disk.open(&self.path, Access::Read)?;
-        let mut bytes = vec![0; file.len()? as usize];
-        file.read(0, &mut bytes)?;
-        Ok(bytes)
+        self.disk.read(&self.path)
     }
 
     /// Sorted.
@@ -346,6 +351,11 @@ impl Disk for SystemDisk {
         options.create(matches!(access, Access::Create | Access::CreatePrivate));
         let file = FileBackend::new(options.open(path)?).map_err(io::Error::other)?;
         Ok(Box::new(file))
+    }
+
+    /// Into memory that nobody had to fill with zeros first.
+    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
+        fs::read(path)
     }
 
     fn look(&self, path: &Path) -> io::Result<Found> {

@@ -22,21 +22,20 @@ pub fn measure(assets: u64) {
         keys.push(elapsed_ns(|| block = changes(first..first + CHANGES, run, assets)));
         alone.push(elapsed_ns(|| map.replace(&block)));
     }
-    // As a node does it, which can still prove what was so before the block.
-    let mut before = Vec::new();
+    // As a node does it, which can still prove what was so before the block, until the next one is sealed.
+    let mut before = None;
     for run in 0..RUNS as u64 {
         let first = run * CHANGES;
         let block = changes(first..first + CHANGES, 100 + run, assets);
-        kept.push(elapsed_ns(|| before.push(map.update(&block))));
+        kept.push(elapsed_ns(|| drop(before.replace(map.update(&block)))));
     }
-    for (name, runs) in
-        [("keys and values, hashed and sorted", keys), ("update", alone), ("update, the map before it kept", kept)]
+    for (name, runs) in [("keys and values, hashed", keys), ("update", alone), ("update, the map before it kept", kept)]
     {
         println!("  {name:<36}{} ns a record", spread(runs.iter().map(|ns| ns / CHANGES as f64).collect()));
     }
 }
 
-/// Keys and values, in order, of assets far from each other.
+/// Keys and values of assets far from each other.
 fn changes(numbers: std::ops::Range<u64>, seq: u64, assets: u64) -> Vec<(Hash, Hash)> {
     let states = numbers.map(|number| {
         let asset_id = AssetId(Uuid::from_u64_pair(2 << 32, number % assets));

@@ -258,7 +258,7 @@ impl Replay {
         let ledger_id = self.policy.ledger_id();
         let with_states = self.next + 1 >= self.states_from;
         if with_states {
-            self.states.replace(&self.rows.changed_states());
+            self.rows.tell(&mut self.states);
         }
         let fields = [
             ("ledger_id", header.ledger_id == ledger_id),

@@ -8,7 +8,7 @@ use bulla_ledger::{
     Asset, AssetId, Class, ClassId, Effects, Keyed, NO_LEAF, Party, PartyId, Position, Prior, Record, RecordId, Row,
     Source, State, Subject,
 };
-use bulla_sealing::{Hash, state_changes, state_keys};
+use bulla_sealing::{Hash, StateMap, state_changes, state_keys, state_values};
 use foldhash::fast::RandomState;
 
 use crate::replay_spent::Spent;
@@ -61,12 +61,13 @@ impl Rows {
         }
     }
 
-    /// Keys and values of the states that have changed since this was last called, in the order of the keys.
-    pub(crate) fn changed_states(&mut self) -> Vec<(Hash, Hash)> {
-        let mut keys = Vec::new();
-        let unique = self.assets.take_changed(State::of_asset, &mut keys);
-        let positions = self.positions.take_changed(|position| Some(State::Position(*position)), &mut keys);
-        state_changes(&keys, unique.chain(positions).map(|state| state.bytes()))
+    /// Tells the map of the states that have changed since this was last called. Nobody else tells it anything.
+    pub(crate) fn tell(&mut self, map: &mut StateMap) {
+        let (of_position, mut new) = (|position: &Position| Some(State::Position(*position)), Vec::new());
+        let changed = self.assets.take_changed(State::of_asset).chain(self.positions.take_changed(of_position));
+        self.assets.take_new(State::of_asset, map, &mut new);
+        self.positions.take_new(of_position, map, &mut new);
+        map.replace_numbered(changed, &new);
     }
 }
 
@@ -110,9 +111,9 @@ impl Source for Rows {
 #[derive(Debug, Clone)]
 struct Stated<T> {
     rows: Keyed<T, RandomState>,
-    /// Where their states stand there, by the numbers of the rows. Those that came since the map last heard of any are missing.
-    keys: Vec<Hash>,
-    /// The numbers of those that have changed since then, each once; and for each number whether it is among them.
+    /// The numbers of their keys there, by the numbers of the rows. Those that came since the map last heard of any are missing.
+    keys: Vec<u32>,
+    /// The numbers of the others that have changed since then, each once; and for each number whether it is among them.
     changed: Vec<u32>,
     is_changed: Vec<bool>,
 }
@@ -120,35 +121,42 @@ struct Stated<T> {
 impl<T: Row> Stated<T> {
     #[inline]
     fn put(&mut self, row: T) {
-        let number = self.rows.number(row.key()).unwrap_or_else(|| {
+        let Some(number) = self.rows.number(row.key()) else {
             self.rows.put(row);
-            self.is_changed.push(false);
-            self.is_changed.len() as u32 - 1
-        });
+            return;
+        };
         self.rows.put_at(number, row);
-        if !replace(&mut self.is_changed[number as usize], true) {
+        if self.is_changed.get_mut(number as usize).is_some_and(|is_changed| !replace(is_changed, true)) {
             self.changed.push(number);
         }
     }
 
-    /// The states that have changed; their keys go behind `keys`. Some rows have no state.
-    fn take_changed<F: Fn(&T) -> Option<State>>(
-        &mut self,
-        state: F,
-        keys: &mut Vec<Hash>,
-    ) -> impl Iterator<Item = State> + use<'_, T, F> {
-        let rows = self.rows.rows();
-        let new = rows[self.keys.len()..].iter().map(&state);
-        let mut new_keys = state_keys(new.clone().flatten().map(|state| state.name())).into_iter();
-        self.keys.extend(new.map(|state| state.and_then(|_| new_keys.next()).unwrap_or(Hash::ZERO)));
-
+    /// Of the rows that the map knows, those that have changed: the numbers of their keys, and their values.
+    fn take_changed<F: Fn(&T) -> Option<State>>(&mut self, state: F) -> impl Iterator<Item = (u32, Hash)> + use<T, F> {
         let mut changed = take(&mut self.changed);
         // So that memory is read from one end to the other.
-        changed.sort_unstable();
-        changed.iter().for_each(|number| self.is_changed[*number as usize] = false);
-        keys.reserve(changed.len());
-        keys.extend(changed.iter().map(|number| self.keys[*number as usize]).filter(|key| *key != Hash::ZERO));
-        changed.into_iter().filter_map(move |number| state(&rows[number as usize]))
+        changed.sort();
+        let state =
+            |number: u32| state(&self.rows.rows()[number as usize]).expect("a row without a state stays as it is");
+        let values = state_values(changed.iter().map(|number| state(*number).bytes()));
+        for number in &mut changed {
+            self.is_changed[*number as usize] = false;
+            *number = self.keys[*number as usize];
+        }
+        changed.into_iter().zip(values)
+    }
+
+    /// Puts keys and values of the other rows behind those that are `new` to the map. Some rows have no state.
+    fn take_new(&mut self, state: impl Fn(&T) -> Option<State>, map: &StateMap, new: &mut Vec<(Hash, Hash)>) {
+        let states = self.rows.rows()[self.keys.len()..].iter().map(&state);
+        let mut next = map.size() + new.len() as u32;
+        for state in states.clone() {
+            self.keys.push(next);
+            next += u32::from(state.is_some());
+        }
+        self.is_changed.resize(self.keys.len(), false);
+        let keys = state_keys(states.clone().flatten().map(|state| state.name()));
+        new.extend(state_changes(&keys, states.flatten().map(|state| state.bytes())));
     }
 }
 

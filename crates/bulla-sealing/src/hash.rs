@@ -7,7 +7,7 @@ use std::str::FromStr;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::short_sha::{hash_each, hash_pair, hash_pairs, hash_prefixed};
+use crate::short_sha::{fetch, hash_each, hash_pair, hash_pairs, hash_prefixed};
 
 /// A SHA-256 output: of a leaf, of an inner node, or of a whole tree.
 ///
@@ -54,7 +54,13 @@ pub fn leaf_hash(leaf: &[u8]) -> Hash {
 /// assert_eq!(leaf_hashes([&b"one"[..], b"three"]), [leaf_hash(b"one"), leaf_hash(b"three")]);
 /// ```
 pub fn leaf_hashes<'a>(leaves: impl IntoIterator<Item = &'a [u8]>) -> Vec<Hash> {
-    hash_each([LEAF_PREFIX], leaves.into_iter())
+    // Most leaves lie behind each other, and are as long as three lines of a cache.
+    let fetch_later_one = |leaf: &&[u8]| {
+        for ahead in [16_384, 16_448, 16_512] {
+            fetch(leaf.as_ptr().wrapping_add(ahead));
+        }
+    };
+    hash_each([LEAF_PREFIX], leaves.into_iter().inspect(fetch_later_one))
 }
 
 /// Hash of an inner node: `SHA-256(01 || left || right)` (RFC 9162 section 2.1.1).
@@ -64,7 +70,7 @@ pub fn node_hash(left: &Hash, right: &Hash) -> Hash {
 
 /// The inner nodes above these pairs, in their order.
 pub(crate) fn node_hashes<'a>(pairs: impl Iterator<Item = &'a [Hash; 2]>) -> Vec<Hash> {
-    hash_pairs(NODE_PREFIX, pairs.map(<[Hash; 2]>::each_ref))
+    hash_pairs(NODE_PREFIX, &pairs.collect::<Vec<_>>())
 }
 
 /// Root of the tree without leaves: SHA-256 of nothing.

@@ -117,26 +117,27 @@ impl MapProof {
 }
 
 impl MapLeaf {
-    pub(crate) fn hash(&self) -> Hash {
+    fn hash(&self) -> Hash {
         hash_pair(LEAF_PREFIX, &self.key, &self.value)
     }
 }
 
-pub(crate) fn map_node_hash(left: &Hash, right: &Hash) -> Hash {
+fn map_node_hash(left: &Hash, right: &Hash) -> Hash {
     hash_pair(NODE_PREFIX, left, right)
 }
 
 /// The nodes above these pairs, in their order.
-pub(crate) fn map_nodes<'a>(pairs: impl Iterator<Item = [&'a Hash; 2]>) -> Vec<Hash> {
+pub(crate) fn map_nodes(pairs: &[&[Hash; 2]]) -> Vec<Hash> {
     hash_pairs(NODE_PREFIX, pairs)
 }
 
-/// The hashes of these leaves, in their order.
-pub(crate) fn map_leaves(leaves: &[&MapLeaf]) -> Vec<Hash> {
-    hash_pairs(LEAF_PREFIX, leaves.iter().map(|leaf| [&leaf.key, &leaf.value]))
+/// The hashes of the leaves with these keys and values, in their order.
+pub(crate) fn map_leaves(leaves: &[&[Hash; 2]]) -> Vec<Hash> {
+    hash_pairs(LEAF_PREFIX, leaves)
 }
 
 /// Bit number `place` of a key, the first being the highest bit of its first byte.
+#[inline]
 pub(crate) fn bit(key: &Hash, place: usize) -> bool {
     key.0[place / 8] & (0x80 >> (place % 8)) != 0
 }

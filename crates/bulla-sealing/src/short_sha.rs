@@ -1,4 +1,4 @@
-//! SHA-256 of short messages that begin with a byte of their kind: padded in place, and two of them at once.
+//! SHA-256 of short messages that begin with a byte of their kind: padded in place, and several of them at once.
 
 use sha2::block_api::compress256;
 use sha2::{Digest, Sha256};
@@ -8,21 +8,9 @@ use crate::hash::Hash;
 /// A padded message of `N` blocks.
 pub(crate) type Blocks<const N: usize> = [[u8; BLOCK]; N];
 
-/// Writes `prefix || left || right`, padded.
-#[inline]
-fn pad_pair(prefix: u8, left: &Hash, right: &Hash, [first, last]: &mut Blocks<2>) {
-    first[0] = prefix;
-    first[1..33].copy_from_slice(&left.0);
-    first[33..].copy_from_slice(&right.0[..31]);
-    *last = [0; BLOCK];
-    last[0] = right.0[31];
-    last[1] = END_OF_MESSAGE;
-    last[LENGTH_AT..].copy_from_slice(&(65_u64 * 8).to_be_bytes());
-}
-
 /// Writes `prefix || message`, padded, into as many blocks as that takes.
 #[inline]
-fn pad<const P: usize>(prefix: [u8; P], message: &[u8], blocks: &mut [[u8; BLOCK]]) {
+pub(crate) fn pad<const P: usize>(prefix: [u8; P], message: &[u8], blocks: &mut [[u8; BLOCK]]) {
     let length = P + message.len();
     // The padding is in the last two at most.
     blocks[length / BLOCK] = [0; BLOCK];
@@ -43,9 +31,7 @@ fn blocks_of(length: usize) -> usize {
 
 /// `SHA-256(prefix || left || right)`.
 pub(crate) fn hash_pair(prefix: u8, left: &Hash, right: &Hash) -> Hash {
-    let mut blocks = [[0; BLOCK]; 2];
-    pad_pair(prefix, left, right, &mut blocks);
-    hash(&blocks)
+    hash_prefixed(prefix, [left.0, right.0].as_flattened())
 }
 
 /// `SHA-256(prefix || message)`.
@@ -75,10 +61,19 @@ pub(crate) fn hash_each<const P: usize>(prefix: [u8; P], messages: impl Iterator
 }
 
 /// `SHA-256(prefix || left || right)` of each pair, in their order.
-pub(crate) fn hash_pairs<'a>(prefix: u8, pairs: impl Iterator<Item = [&'a Hash; 2]>) -> Vec<Hash> {
-    let mut gathered = Gathered::new(pairs.size_hint());
-    pairs.for_each(|[left, right]| pad_pair(prefix, left, right, gathered.room(2).try_into().expect("two blocks")));
-    gathered.finish()
+pub(crate) fn hash_pairs(prefix: u8, pairs: &[&[Hash; 2]]) -> Vec<Hash> {
+    let mut hashes = Vec::with_capacity(pairs.len());
+    #[cfg(target_arch = "x86_64")]
+    crate::two_sha::pairs(prefix, pairs, &mut hashes);
+    hashes.extend(pairs[hashes.len()..].iter().map(|[left, right]| hash_pair(prefix, left, right)));
+    hashes
+}
+
+/// Has memory fetched while something else is hashed, where the processor can be told to.
+#[inline]
+pub(crate) fn fetch<T>(_soon_needed: *const T) {
+    #[cfg(target_arch = "x86_64")]
+    crate::two_sha::fetch(_soon_needed.cast());
 }
 
 /// Padded messages of one length that wait to be hashed, as what was just written is slow to read; and the hashes of those
@@ -116,9 +111,10 @@ impl Gathered {
 
     fn hash(&mut self) {
         fn of<const N: usize>(blocks: &[[u8; BLOCK]], hashes: &mut Vec<Hash>) {
-            let (pairs, alone) = blocks.as_chunks::<N>().0.as_chunks();
-            pairs.iter().for_each(|pair| hashes.extend_from_slice(&hash_both(pair)));
-            hashes.extend(alone.iter().map(hash));
+            let (messages, before) = (blocks.as_chunks::<N>().0, hashes.len());
+            #[cfg(target_arch = "x86_64")]
+            crate::two_sha::padded(messages, hashes);
+            hashes.extend(messages[hashes.len() - before..].iter().map(hash));
         }
         [of::<1>, of::<2>, of::<3>][self.of_message - 1](&self.blocks[..self.used], &mut self.hashes);
         self.used = 0;
@@ -128,14 +124,6 @@ impl Gathered {
         self.hash();
         std::mem::take(&mut self.hashes)
     }
-}
-
-fn hash_both<const N: usize>(messages: &[Blocks<N>; 2]) -> [Hash; 2] {
-    #[cfg(target_arch = "x86_64")]
-    if let Some(hashes) = crate::two_sha::hashes(messages.each_ref()) {
-        return hashes;
-    }
-    messages.each_ref().map(hash)
 }
 
 fn hash<const N: usize>(blocks: &Blocks<N>) -> Hash {
@@ -173,9 +161,12 @@ mod tests {
     }
 
     #[test]
-    fn a_pair_has_the_hash_of_its_bytes_one_after_another() {
-        let (left, right) = (Hash([0xAB; 32]), Hash(std::array::from_fn(|place| place as u8)));
-        assert_eq!(hash_pair(3, &left, &right), hash_prefixed(3, &[left.0, right.0].concat()));
+    fn pairs_have_the_hashes_of_their_bytes_whatever_the_last_one_is() {
+        let pair = |last: usize| [0, 32].map(|half| Hash(std::array::from_fn(|place| (last + half + place) as u8)));
+        let pairs: Vec<[Hash; 2]> = (0..257).map(pair).collect();
+        let expected =
+            pairs.iter().map(|[left, right]| Hash(Sha256::digest([&[3][..], &left.0, &right.0].concat()).into()));
+        assert_eq!(hash_pairs(3, &pairs.iter().collect::<Vec<_>>()), expected.collect::<Vec<_>>());
     }
 
     #[test]

@@ -1,85 +1,180 @@
-//! SHA-256 of two messages at once, with the instructions that processors have for it.
+//! SHA-256 of several messages at once, with the instructions that processors have for it.
 //!
-//! It says `unsafe` for calling what only some processors can do, after asking whether this one can, and for reading and
-//! writing 16 bytes as one register.
+//! It says `unsafe` for calling what only some processors can do, after asking whether this one can, for reading and
+//! writing 16 bytes as one register, and for two hints that do nothing but save time.
 
 #![allow(unsafe_code)]
 
+use std::arch::asm;
 use std::arch::x86_64::{
-    __m128i, _mm_add_epi32, _mm_alignr_epi8, _mm_loadu_si128, _mm_set_epi32, _mm_sha256msg1_epu32,
-    _mm_sha256msg2_epu32, _mm_sha256rnds2_epu32, _mm_shuffle_epi8, _mm_shuffle_epi32, _mm_storeu_si128,
-    _mm_unpackhi_epi64, _mm_unpacklo_epi64,
+    __m128i, _MM_HINT_T0, _mm_add_epi32, _mm_alignr_epi8, _mm_loadu_si128, _mm_prefetch, _mm_set_epi32, _mm_set1_epi8,
+    _mm_sha256msg1_epu32, _mm_sha256msg2_epu32, _mm_sha256rnds2_epu32, _mm_shuffle_epi8, _mm_shuffle_epi32,
+    _mm_storeu_si128, _mm_unpackhi_epi64, _mm_unpacklo_epi64,
 };
+use std::sync::OnceLock;
 
 use crate::hash::Hash;
-use crate::short_sha::{BLOCK, Blocks, INITIAL};
+use crate::short_sha::{BLOCK, Blocks, INITIAL, pad};
 
-/// Hashes of two messages in the time of one, as each step waits for the one before it in the same message only; `None`
-/// if this processor has no instructions for SHA-256.
-pub(crate) fn hashes<const N: usize>(messages: [&Blocks<N>; 2]) -> Option<[Hash; 2]> {
-    if !(is_x86_feature_detected!("sha") && is_x86_feature_detected!("ssse3")) {
-        return None;
+/// Appends the hashes of padded messages: two in the time of one, as each step waits for the one before it in the same message
+/// only. Those that are left over are left to the caller; so are all, if this processor has no instructions for SHA-256.
+pub(crate) fn padded<const N: usize>(messages: &[Blocks<N>], hashes: &mut Vec<Hash>) {
+    if is_possible() {
+        // SAFETY: the processor has the instructions.
+        unsafe { hash_padded(messages.as_chunks().0, hashes) }
     }
-    // SAFETY: the processor has both sets of instructions.
-    Some(unsafe { hashed(messages) })
 }
 
-/// FIPS 180-4 section 6.2.2. Of the eight variables, one register has a, b, e and f, and the other has c, d, g and h: that
-/// is how the instructions want them.
+/// The same for `prefix || left || right` of pairs, which are read where they are.
+pub(crate) fn pairs(prefix: u8, pairs: &[&[Hash; 2]], hashes: &mut Vec<Hash>) {
+    if is_possible() {
+        // SAFETY: the processor has the instructions.
+        unsafe { hash_pairs(prefix, pairs.as_chunks().0, hashes) }
+    }
+}
+
+/// Has the processor fetch what is at an address, and goes on meanwhile.
+#[inline]
+pub(crate) fn fetch(address: *const i8) {
+    // SAFETY: every processor of this kind has the instruction, which reads nothing and takes any address.
+    unsafe { _mm_prefetch::<_MM_HINT_T0>(address) }
+}
+
+fn is_possible() -> bool {
+    is_x86_feature_detected!("sha") && is_x86_feature_detected!("ssse3")
+}
+
+/// One block of each message: FIPS 180-4 section 6.2.2. `$input` is words and constants of four rounds, added. Written out, so
+/// that all stays in registers.
+macro_rules! compress {
+    ($states:ident, |$message:ident, $four:ident| $input:expr) => {
+        let before = $states;
+        compress!($states, $message, $four, $input, 0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15);
+        for (state, before) in $states.iter_mut().zip(before) {
+            *state = [_mm_add_epi32(state[0], before[0]), _mm_add_epi32(state[1], before[1])];
+        }
+    };
+    ($states:ident, $message:ident, $four:ident, $input:expr, $($each:literal)*) => {$(
+        for ($message, [abef, cdgh]) in $states.iter_mut().enumerate() {
+            let $four = $each;
+            let input = $input;
+            *cdgh = _mm_sha256rnds2_epu32(*cdgh, *abef, input);
+            *abef = here(_mm_sha256rnds2_epu32(*abef, *cdgh, _mm_shuffle_epi32::<HIGH_HALF>(input)));
+        }
+    )*};
+}
+
 #[target_feature(enable = "sha,ssse3")]
-fn hashed<const N: usize>(messages: [&Blocks<N>; 2]) -> [Hash; 2] {
-    let [a, b, c, d, e, f, g, h] = INITIAL.map(|word| word as i32);
-    let mut states = [[_mm_set_epi32(a, b, e, f), _mm_set_epi32(c, d, g, h)]; 2];
-    for block in 0..N {
-        compress(&mut states, messages.map(|message| &message[block]));
+fn hash_padded<const N: usize>(messages: &[[Blocks<N>; 2]], hashes: &mut Vec<Hash>) {
+    for (messages, hashes) in messages.iter().zip(room(hashes, messages.len())) {
+        let mut states = [initial(); 2];
+        for (one, other) in messages[0].iter().zip(&messages[1]) {
+            compress_two(&mut states, [one, other]);
+        }
+        *hashes = [digest(states[0]), digest(states[1])];
     }
-    states.map(|state| digest(state))
 }
 
-/// One block of each message. All places in the schedules are constants, so that they stay in registers.
+/// Within the loop, the compiler would keep the variables in memory, which takes three times as long.
+#[target_feature(enable = "sha,ssse3")]
+#[inline(never)]
+fn compress_two(kept: &mut [[__m128i; 2]; 2], [one, other]: [&[u8; BLOCK]; 2]) {
+    let (mut states, mut schedules) = (*kept, [words(one), words(other)]);
+    compress!(states, |message, four| scheduled(&mut schedules[message], four));
+    *kept = states;
+}
+
+#[target_feature(enable = "sha,ssse3")]
+fn hash_pairs(prefix: u8, pairs: &[[&[Hash; 2]; 4]], hashes: &mut Vec<Hash>) {
+    let last_blocks = LAST_BLOCKS.get_or_init(|| (0..=u8::MAX).map(|byte| last_block(byte)).collect());
+    for (&[a, b, c, d], hashes) in pairs.iter().zip(room(hashes, pairs.len())) {
+        let last = |pair: &[Hash; 2]| &last_blocks[usize::from(pair[1].0[31])];
+        let last = [last(a), last(b), last(c), last(d)];
+        let ([a, b], [c, d]) = (first_blocks(prefix, a, b), first_blocks(prefix, c, d));
+        // Without a schedule there are registers for four.
+        let mut states = [a, b, c, d];
+        compress!(states, |message, four| last[message][four]);
+        *hashes = [digest(states[0]), digest(states[1]), digest(states[2]), digest(states[3])];
+    }
+}
+
 #[target_feature(enable = "sha,ssse3")]
 #[inline]
-fn compress(states: &mut [[__m128i; 2]; 2], blocks: [&[u8; BLOCK]; 2]) {
-    let before = *states;
-    let mut schedules = blocks.map(|block| words(block));
-    macro_rules! four_rounds {
-        ($($four:literal)*) => {$(
-            let constants = _mm_set_epi32(
-                ROUND[4 * $four + 3] as i32,
-                ROUND[4 * $four + 2] as i32,
-                ROUND[4 * $four + 1] as i32,
-                ROUND[4 * $four] as i32,
-            );
-            for ([abef, cdgh], schedule) in states.iter_mut().zip(&mut schedules) {
-                let input = _mm_add_epi32(schedule[$four % 4], constants);
-                *cdgh = _mm_sha256rnds2_epu32(*cdgh, *abef, input);
-                *abef = _mm_sha256rnds2_epu32(*abef, *cdgh, _mm_shuffle_epi32::<HIGH_HALF>(input));
-                if $four < 12 {
-                    // The words of four rounds on, in place of those that were just used.
-                    let [next, late, last] = [1, 2, 3].map(|after| schedule[($four + after) % 4]);
-                    let early = _mm_sha256msg1_epu32(schedule[$four % 4], next);
-                    let sum = _mm_add_epi32(early, _mm_alignr_epi8::<4>(last, late));
-                    schedule[$four % 4] = _mm_sha256msg2_epu32(sum, last);
-                }
-            }
-        )*};
-    }
-    four_rounds!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15);
-    for (state, before) in states.iter_mut().zip(before) {
-        *state = [_mm_add_epi32(state[0], before[0]), _mm_add_epi32(state[1], before[1])];
-    }
+fn first_blocks(prefix: u8, one: &[Hash; 2], other: &[Hash; 2]) -> [[__m128i; 2]; 2] {
+    let (mut states, mut schedules) = ([initial(); 2], [first_words(prefix, one), first_words(prefix, other)]);
+    compress!(states, |message, four| scheduled(&mut schedules[message], four));
+    states
+}
+
+/// Room for so many times `N` more hashes.
+fn room<const N: usize>(hashes: &mut Vec<Hash>, times: usize) -> &mut [[Hash; N]] {
+    let before = hashes.len();
+    hashes.resize(before + times * N, Hash::ZERO);
+    hashes[before..].as_chunks_mut().0
+}
+
+/// Prefix and pair have 65 bytes, so their second block is one of 256: what goes into its rounds is known beforehand.
+static LAST_BLOCKS: OnceLock<Vec<[__m128i; 16]>> = OnceLock::new();
+
+#[target_feature(enable = "sha,ssse3")]
+fn last_block(byte: u8) -> [__m128i; 16] {
+    let mut blocks = [[0; BLOCK]; 2];
+    pad([byte], &[byte; BLOCK], &mut blocks);
+    let mut schedule = words(&blocks[1]);
+    std::array::from_fn(|four| scheduled(&mut schedule, four))
+}
+
+/// Of the eight variables, one register has a, b, e and f, and the other has c, d, g and h: that is how the instructions want
+/// them.
+#[target_feature(enable = "sha,ssse3")]
+#[inline]
+fn initial() -> [__m128i; 2] {
+    let [a, b, c, d, e, f, g, h] = INITIAL.map(u32::cast_signed);
+    [_mm_set_epi32(a, b, e, f), _mm_set_epi32(c, d, g, h)]
+}
+
+/// What goes into four rounds. The words of sixteen rounds on take the place of those that are used.
+#[target_feature(enable = "sha,ssse3")]
+#[inline]
+fn scheduled(schedule: &mut [__m128i; 4], four: usize) -> __m128i {
+    let [used, next, late, last] = *schedule;
+    let sum = _mm_add_epi32(_mm_sha256msg1_epu32(used, next), _mm_alignr_epi8::<4>(last, late));
+    *schedule = [next, late, last, if four < 12 { here(_mm_sha256msg2_epu32(sum, last)) } else { used }];
+    let [a, b, c, d] = ROUND.as_chunks().0[four];
+    _mm_add_epi32(used, _mm_set_epi32(d as i32, c as i32, b as i32, a as i32))
+}
+
+/// Has a value computed where it stands. Else the compiler does all of one message before it begins with the other.
+#[inline(always)]
+fn here(mut value: __m128i) -> __m128i {
+    // SAFETY: there is no instruction in it.
+    unsafe { asm!("/* {} */", inout(xmm_reg) value, options(nostack, preserves_flags)) };
+    value
 }
 
 /// The sixteen words of a block.
 #[target_feature(enable = "sha,ssse3")]
 #[inline]
 fn words(block: &[u8; BLOCK]) -> [__m128i; 4] {
-    let words = |place: usize| {
-        let bytes: &[u8; 16] = block[16 * place..].first_chunk().expect("a block has 64 bytes");
-        // SAFETY: these are the 16 bytes that are read.
-        _mm_shuffle_epi8(unsafe { _mm_loadu_si128(bytes.as_ptr().cast()) }, big_endian())
-    };
+    let words = |at: usize| _mm_shuffle_epi8(load(&block[at..]), big_endian());
+    [words(0), words(16), words(32), words(48)]
+}
+
+/// Those of the first block of a prefix and a pair.
+#[target_feature(enable = "sha,ssse3")]
+#[inline]
+fn first_words(prefix: u8, [Hash(left), Hash(right)]: &[Hash; 2]) -> [__m128i; 4] {
+    let bytes = [_mm_set1_epi8(prefix as i8), load(left), load(&left[16..]), load(right), load(&right[16..])];
+    let words = |at: usize| _mm_shuffle_epi8(_mm_alignr_epi8::<15>(bytes[at + 1], bytes[at]), big_endian());
     [words(0), words(1), words(2), words(3)]
+}
+
+#[target_feature(enable = "sha,ssse3")]
+#[inline]
+fn load(bytes: &[u8]) -> __m128i {
+    let bytes: &[u8; 16] = bytes.first_chunk().expect("16 bytes are left");
+    // SAFETY: these are the 16 bytes that are read.
+    unsafe { _mm_loadu_si128(bytes.as_ptr().cast()) }
 }
 
 #[target_feature(enable = "sha,ssse3")]

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use bulla_sealing::{Before, Hash, MapProof, MapProofError, StateMap, leaf_hash, state_value};
+use bulla_sealing::{
+    Before, Hash, MapProof, MapProofError, StateMap, leaf_hash, state_changes, state_keys, state_value,
+};
 use expect_test::expect;
 use proptest::prelude::*;
 use sha2::{Digest, Sha256};
@@ -57,7 +59,7 @@ proptest! {
                 update.into_iter().map(|(number, value)| (key(number), state_value(&[value]))).collect();
             content.extend(changes.clone());
             let changes: Vec<(Hash, Hash)> = changes.into_iter().collect();
-            without_past.replace(&changes);
+            without_past.replace(&changes.iter().rev().copied().collect::<Vec<_>>());
             replaced.push(map.update(&changes));
             prop_assert_eq!(map.root(), without_past.root());
             let leaves: Vec<_> = content.clone().into_iter().collect();
@@ -87,8 +89,8 @@ proptest! {
 
 /// Fifty keys, `leaf_hash` of a byte each.
 fn fifty() -> StateMap {
-    let mut changes: Vec<(Hash, Hash)> = (0..50u8).map(|byte| (leaf_hash(&[byte]), state_value(&[byte]))).collect();
-    changes.sort();
+    let changes: Vec<(Hash, Hash)> = (0..50u8).map(|byte| (leaf_hash(&[byte]), state_value(&[byte]))).collect();
+
     let mut map = StateMap::new();
     map.update(&changes);
     map
@@ -132,8 +134,8 @@ fn an_empty_map_has_the_zero_root_and_nothing_in_it() {
 #[test]
 fn what_an_update_takes_to_merge_counts_keys_that_are_new() {
     let added = |keys: Vec<u8>| {
-        let mut changes: Vec<(Hash, Hash)> = keys.iter().map(|&key| (leaf_hash(&[key]), state_value(&[key]))).collect();
-        changes.sort();
+        let changes: Vec<(Hash, Hash)> = keys.iter().map(|&key| (leaf_hash(&[key]), state_value(&[key]))).collect();
+
         fifty().update(&changes).subtrees()
     };
     assert!(added(vec![50]) > 0);
@@ -141,10 +143,42 @@ fn what_an_update_takes_to_merge_counts_keys_that_are_new() {
 }
 
 #[test]
-#[should_panic(expected = "the keys strictly ascend")]
-fn a_key_is_changed_once_in_an_update() {
-    let change = (leaf_hash(b"desk"), state_value(b"x"));
-    StateMap::new().update(&[change, change]);
+fn the_last_value_of_a_key_counts_and_the_one_before_all_is_remembered() {
+    let (mut map, three, new) = (fifty(), leaf_hash(&[3]), leaf_hash(b"desk"));
+    let [first, last] = [b"1", b"2"].map(|state| state_value(state));
+    let before = map.update(&[(three, first), (new, first), (three, last), (new, last)]);
+    assert_eq!(map.size(), 51);
+    for (key, was) in [(three, Some(state_value(&[3]))), (new, None)] {
+        check_proof(&map, &[], &map.root(), &key, Some(last));
+        check_proof(&map, &[&before], &fifty().root(), &key, was);
+    }
+}
+
+#[test]
+fn keys_that_differ_in_their_last_bit_alone_are_two() {
+    let leaves =
+        [0, 1].map(|last| (Hash(std::array::from_fn(|at| if at == 31 { last } else { 7 })), state_value(&[last])));
+    let mut map = StateMap::new();
+    for _ in 0..2 {
+        map.replace(&leaves);
+        assert_eq!(map.root(), naive_root(&leaves, 0));
+    }
+    check_proof(&map, &[], &map.root(), &leaves[1].0, Some(leaves[1].1));
+}
+
+#[test]
+fn many_keys_are_numbered_as_they_came_and_take_at_most_200_bytes_each() {
+    let names = || (0..16_000_u32).map(u32::to_be_bytes);
+    let mut leaves = state_changes(&state_keys(names()), names());
+    let name = 7_u32.to_be_bytes();
+    assert_eq!(leaves[7], (Hash(Sha256::digest(name).into()), state_value(&name)));
+    let mut map = StateMap::new();
+    map.replace(&leaves[..10_000]);
+    let numbered = (0..10_000).step_by(3).map(|number| (number, state_value(b"moved")));
+    map.replace_numbered(numbered.clone(), &leaves[10_000..]);
+    numbered.for_each(|(number, value)| leaves[number as usize].1 = value);
+    assert_eq!((map.size(), map.root()), (16_000, naive_root(&leaves, 0)));
+    assert!((180..=200).contains(&(map.memory_bytes() / 16_000)), "{} bytes", map.memory_bytes());
 }
 
 /// These roots and bytes never change.

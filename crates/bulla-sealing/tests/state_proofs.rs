@@ -148,3 +148,16 @@ fn a_text_has_one_spelling() {
     let record = certificate().to_text();
     assert!(Certificate::parse(record.replace("record ", "Record ").as_bytes()).is_err());
 }
+
+#[test]
+fn a_certificate_in_parts_is_cut_behind_signatures_only() {
+    let text = certificate().to_text();
+    for parts in 1..=3 {
+        assert_eq!(Certificate::parse_parts(text.repeat(parts).as_bytes()), Ok(vec![certificate(); parts]));
+    }
+    assert!(Certificate::parse_parts(format!("{text}\n{text}").as_bytes()).is_err());
+    assert!(Certificate::parse_parts(&[text.as_bytes(), &[0xFF]].concat()).is_err());
+    let called_so = text.replace(&format!("\n\n{}\n", policy().origin()), "\n\nbulla/certificate@v1\n");
+    assert_ne!(called_so, text);
+    assert_eq!(Certificate::parse_parts(called_so.as_bytes()).unwrap().len(), 1);
+}

@@ -220,15 +220,11 @@ impl RowWalk {
 
     /// The state map of all rows has the root that stands in the last header.
     fn states_end(&mut self, walk: &Walk) -> Option<Finding> {
-        let mut states = std::mem::take(&mut self.states);
+        let states = std::mem::take(&mut self.states);
         let header = walk.last_header.as_ref().filter(|_| !self.states_are_wrong)?;
-        states.sort_unstable();
-        let ascend = states.windows(2).all(|pair| pair[0].0 < pair[1].0);
         let mut map = StateMap::new();
-        if ascend {
-            map.replace(&states);
-        }
-        if ascend && map.root() == header.state_root {
+        map.replace(&states);
+        if map.size() as usize == states.len() && map.root() == header.state_root {
             return None;
         }
         let detail = format!("they do not have the state root that stands in the header of block {}", header.height);

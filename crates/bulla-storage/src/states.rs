@@ -93,7 +93,11 @@ impl States {
             changes.push(undone.block(stored, height)?);
         }
         let mut states = Self { height: first.checked_sub(1), ..Self::default() };
-        states.now.replace(&undone.values(stored)?);
+        let values = undone.values(stored)?;
+        states.now.replace(&values);
+        if states.now.size() as usize != values.len() {
+            return Err(StorageError::corrupt("the rows of assets and positions", "two of them are of the same thing"));
+        }
         match states.height {
             Some(height) => states.check(stored, height)?,
             None if states.now.root() == Hash::ZERO => {}
@@ -117,14 +121,14 @@ impl States {
     }
 }
 
-/// Keys and values of the states that these rows are, in the order of the keys.
+/// Keys and values of the states that these rows are.
 pub(crate) fn changed(rows: &ChangedRows) -> Vec<(Hash, Hash)> {
     let unique = rows.assets.rows().iter().filter_map(State::of_asset);
-    in_order(unique.chain(rows.positions.rows().iter().copied().map(State::Position)))
+    changes_of(unique.chain(rows.positions.rows().iter().copied().map(State::Position)))
 }
 
-/// Keys and values of these states, in the order of the keys.
-fn in_order(states: impl Iterator<Item = State> + Clone) -> Vec<(Hash, Hash)> {
+/// Keys and values of these states.
+fn changes_of(states: impl Iterator<Item = State> + Clone) -> Vec<(Hash, Hash)> {
     state_changes(&state_keys(states.clone().map(|state| state.name())), states.map(|state| state.bytes()))
 }
 
@@ -169,7 +173,7 @@ impl Undone {
                 self.states.insert(chain, earlier);
             }
         }
-        Ok(in_order(states.iter().copied()))
+        Ok(changes_of(states.iter().copied()))
     }
 
     fn state<R: Rows>(&self, stored: &Stored<'_, R>, chain: Chain) -> Result<Option<State>, StorageError> {
@@ -180,7 +184,7 @@ impl Undone {
         }
     }
 
-    /// Keys and values of all states at that time, in the order of the keys.
+    /// Keys and values of all states at that time.
     fn values<R: Rows>(&self, stored: &Stored<'_, R>) -> Result<Vec<(Hash, Hash)>, StorageError> {
         let mut states: Vec<State> = self.states.values().flatten().copied().collect();
         let mut add = |chain: Chain, state: State| {
@@ -202,13 +206,7 @@ impl Undone {
             add((position.asset_id, Some(position.party_id)), State::Position(position));
             Ok(())
         })?;
-        let values = in_order(states.iter().copied());
-        match values.windows(2).all(|pair| pair[0].0 < pair[1].0) {
-            true => Ok(values),
-            false => {
-                Err(StorageError::corrupt("the rows of assets and positions", "two of them are of the same thing"))
-            }
-        }
+        Ok(changes_of(states.iter().copied()))
     }
 }
 

@@ -1,10 +1,9 @@
 //! Receipts: what they prove, and that each rule is checked, in its place, with its own error.
 
-mod small_ledger;
-
 use bulla_sealing::*;
 use expect_test::{expect, expect_file};
-use small_ledger::*;
+
+use crate::small_ledger::*;
 use uuid::Uuid;
 
 #[test]
@@ -57,9 +56,9 @@ fn what_was_verified_is_said_in_words() {
 #[test]
 fn a_receipt_kept_in_a_file_still_verifies() {
     let text = receipt(&leaves()[..9], 6, 8, true).to_text().unwrap();
-    expect_file!["golden/receipt.tlog-proof"].assert_eq(&text);
-    let kept_policy = Policy::parse(include_str!("golden/policy")).unwrap();
-    let kept = include_bytes!("golden/receipt.tlog-proof");
+    expect_file!["../golden/receipt.tlog-proof"].assert_eq(&text);
+    let kept_policy = Policy::parse(include_str!("../golden/policy")).unwrap();
+    let kept = include_bytes!("../golden/receipt.tlog-proof");
     assert!(verify_receipt(kept, &kept_policy).is_ok());
 }
 

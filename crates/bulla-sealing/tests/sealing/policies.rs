@@ -1,10 +1,9 @@
 //! Policies and their files: whose keys can be asked for, and how that is written.
 
-mod small_ledger;
-
 use bulla_sealing::*;
 use expect_test::expect_file;
-use small_ledger::*;
+
+use crate::small_ledger::*;
 
 #[test]
 fn a_policy_file_lists_nodes_and_witnesses_and_asks_for_all_nodes() {
@@ -13,7 +12,7 @@ fn a_policy_file_lists_nodes_and_witnesses_and_asks_for_all_nodes() {
     let policy = Policy::new(ORIGIN, config.ledger_id, config.log_key, config.nodes, witness).unwrap();
     let text = policy.to_text();
     assert_eq!(Policy::parse(&text), Ok(policy));
-    expect_file!["golden/policy"].assert_eq(&text);
+    expect_file!["../golden/policy"].assert_eq(&text);
 }
 
 /// The policy file of the small ledger with one line replaced; its error, or `None`.

@@ -1,9 +1,8 @@
 //! What a witness is asked, and by which rules it answers.
 
-mod small_ledger;
-
 use bulla_sealing::*;
-use small_ledger::*;
+
+use crate::small_ledger::*;
 
 /// A request about the first `size` leaves of the small ledger, from `old_size`, with the right proof.
 fn request(old_size: u64, size: usize) -> AddCheckpoint {

@@ -3,7 +3,6 @@
 //! ```text
 //! leaf   0 config  1 2 3 records  4 header 0 | 5 6 7 records  8 header 1 | 9 header 2
 //! ```
-#![allow(dead_code)] // Each test file uses its own part of it.
 
 use bulla_sealing::*;
 use sha2::{Digest, Sha256};

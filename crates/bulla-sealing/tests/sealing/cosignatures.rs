@@ -1,10 +1,9 @@
 //! Cosignatures: whose line is whose, and when a time is one.
 
-mod small_ledger;
-
 use bulla_sealing::*;
 use ed25519_dalek::Signer as _;
-use small_ledger::*;
+
+use crate::small_ledger::*;
 
 fn sealed() -> SignedNote {
     seal(&checkpoint(&leaves()))

@@ -1,11 +1,10 @@
 //! Checkpoints, attestations and notes: who must have signed, and what counts.
 
-mod small_ledger;
-
 use bulla_sealing::*;
 use expect_test::expect;
 use proptest::prelude::*;
-use small_ledger::*;
+
+use crate::small_ledger::*;
 
 #[test]
 fn all_nodes_make_the_identical_seal() {

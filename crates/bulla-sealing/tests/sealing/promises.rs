@@ -1,10 +1,9 @@
 //! Accept promises: whose word they are, that nothing about them can be changed, and what proves one broken.
 
-mod small_ledger;
-
 use bulla_sealing::*;
 use expect_test::{expect, expect_file};
-use small_ledger::*;
+
+use crate::small_ledger::*;
 use uuid::Uuid;
 
 /// What alpha promises of leaf 6, which is in block 1 of the small ledger.
@@ -45,9 +44,9 @@ fn every_node_of_the_policy_may_promise_and_the_words_say_who_did() {
 /// These bytes must verify for ever.
 #[test]
 fn a_promise_kept_in_a_file_still_verifies() {
-    expect_file!["golden/promise"].assert_eq(&signed(&promise()));
-    let kept_policy = Policy::parse(include_str!("golden/policy")).unwrap();
-    assert!(verify_promise(include_bytes!("golden/promise"), &kept_policy).is_ok());
+    expect_file!["../golden/promise"].assert_eq(&signed(&promise()));
+    let kept_policy = Policy::parse(include_str!("../golden/policy")).unwrap();
+    assert!(verify_promise(include_bytes!("../golden/promise"), &kept_policy).is_ok());
 }
 
 #[test]

@@ -1,9 +1,8 @@
 //! State proofs and certificates: what they prove, and that each rule is checked, in its place, with its own error.
 
-mod small_ledger;
-
 use bulla_sealing::*;
-use small_ledger::*;
+
+use crate::small_ledger::*;
 
 const DRILL: &[u8] = b"the drill";
 

@@ -1,9 +1,8 @@
 //! Record leaves as a verifier reads them: the rules of their bytes, whoever signed them.
 
-mod small_ledger;
-
 use bulla_sealing::*;
-use small_ledger::*;
+
+use crate::small_ledger::*;
 
 /// What a receipt for this leaf proves, in a ledger that has it in the place of leaf 5, all of it signed.
 fn verdict(leaf: Vec<u8>) -> Result<Vec<u8>, DecodeError> {

@@ -1,9 +1,8 @@
 //! The last thing that is allowed, and the first that is not.
 
-mod small_ledger;
-
 use bulla_sealing::*;
-use small_ledger::*;
+
+use crate::small_ledger::*;
 use uuid::Uuid;
 
 fn state_proof() -> StateProof {

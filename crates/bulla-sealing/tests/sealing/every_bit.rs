@@ -1,9 +1,8 @@
 //! Every bit of what a verifier is handed: changed, it is refused. The exception is a line of a key that nobody knows.
 
-mod small_ledger;
-
 use bulla_sealing::*;
-use small_ledger::*;
+
+use crate::small_ledger::*;
 
 /// All bytes that are these but for one bit, and where that bit is.
 fn flips(bytes: &[u8]) -> impl Iterator<Item = (usize, Vec<u8>)> {

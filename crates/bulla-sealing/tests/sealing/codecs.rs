@@ -1,12 +1,11 @@
 //! Strict codecs: what is encoded decodes to itself, and what is accepted encodes to itself.
 
-mod small_ledger;
-
 use std::fmt::Debug;
 
 use bulla_sealing::*;
 use proptest::prelude::*;
-use small_ledger::*;
+
+use crate::small_ledger::*;
 use uuid::Uuid;
 
 /// Changes each byte of an encoding in turn: what is still accepted must encode to itself. Also

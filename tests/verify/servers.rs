@@ -187,8 +187,12 @@ async fn the_checkpoint_of_another_ledger_says_nothing_about_this_one() {
     let liar = Liar::before(&ledger.address(), on("/checkpoint", move |_| theirs.clone().into_bytes())).await;
     let found = ledger.verify(&["--url", &liar.url, "--state", "state.json"]).await.leaves_open("other_ledger");
     assert!(found.what.contains(other.cluster.policy().origin()), "{}", found.what);
+}
 
-    // Nor does a header of it, in the place of one of ours.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_header_of_another_ledger_in_the_place_of_ours_is_proven_to_be_altered() {
+    let (ledger, mut other) = (Ledger::of_one_server().await, Ledger::start(1).await);
+    other.seal(1).await;
     let bundle = get(&other.address(), &format!("/tile/entries/000.p/{}", other.size().await), &[]).await.body;
     let theirs = split(&bundle).pop().unwrap();
     Header::decode(&theirs).unwrap();

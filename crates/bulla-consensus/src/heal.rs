@@ -28,6 +28,10 @@ impl Engine {
                 self.with_store(|store| store.raft_log().write_again()).await.map_err(told)?;
                 Ok("purged, because the blocks have all of it".into())
             }
+            Remedy::Servers => {
+                self.with_store(|store| store.mend_servers()).await.map_err(told)?;
+                Ok("written again from what else this server has".into())
+            }
             Remedy::WriteAgain => {
                 self.with_store(|store| store.raft_log().write_again()).await.map_err(told)?;
                 Ok("written again from the memory of this server".into())

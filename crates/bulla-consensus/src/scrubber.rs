@@ -322,17 +322,19 @@ fn word(remedy: &Remedy) -> &'static str {
         Remedy::Side { .. } => "side_data_damaged",
         Remedy::Rewrite(_) => "rows_damaged",
         Remedy::Guard { .. } => "guard_damaged",
+        Remedy::Servers => "servers_file_damaged",
         Remedy::Purge | Remedy::WriteAgain => "log_damaged",
         Remedy::Rebuild => "ledger_damaged",
         Remedy::Operator => "identity_damaged",
     }
 }
 
-const WORDS: [&str; 7] = [
+const WORDS: [&str; 8] = [
     "block_damaged",
     "side_data_damaged",
     "rows_damaged",
     "guard_damaged",
+    "servers_file_damaged",
     "log_damaged",
     "ledger_damaged",
     "identity_damaged",

@@ -37,6 +37,8 @@ pub enum Remedy {
         /// Height of the block.
         height: u64,
     },
+    /// [`Store::mend_servers`](crate::Store::mend_servers): this directory has it a second time.
+    Servers,
     /// Entries of the Raft log that stored blocks have made superfluous: a snapshot and a purge remove them, and then
     /// [`RaftLog::write_again`](crate::RaftLog::write_again) their bytes.
     Purge,

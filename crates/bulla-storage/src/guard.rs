@@ -233,6 +233,7 @@ impl Guard {
             }
             before = Some((signed, corrected));
         }
+        lines.corrections.verify()?;
         for correction in lines.corrections.iter() {
             let signed = lines.find(&self.path, correction.height)?;
             if signed.map(|line| (line.size, line.root)) != Some((correction.signed_size, correction.signed)) {
@@ -463,9 +464,13 @@ mod tests {
         let corrections = path.with_file_name("guard.corrections");
         let good = std::fs::read(&corrections).unwrap();
         for at in 0..good.len() {
+            std::fs::write(&corrections, &good).unwrap();
+            let running = Guard::open(&path).unwrap();
             let mut bad = good.clone();
             bad[at] ^= 1;
             std::fs::write(&corrections, &bad).unwrap();
+            assert!(matches!(running.verify(), Err(StorageError::Corrupt { .. })), "byte {at}, while it runs");
+            drop(running);
             let noticed = Guard::open(&path).and_then(|guard| guard.verify());
             assert!(matches!(noticed, Err(StorageError::Corrupt { .. })), "byte {at}");
         }

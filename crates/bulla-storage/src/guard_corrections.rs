@@ -68,6 +68,22 @@ impl Corrections {
         Ok(())
     }
 
+    /// Whether the disk still has every line.
+    pub(crate) fn verify(&self) -> Result<(), StorageError> {
+        if self.lines.is_empty() {
+            return Ok(());
+        }
+        let _only_advice = self.path.drop_cached();
+        let bytes = self.path.read().map_err(StorageError::io("read", &self.path))?;
+        match self.iter().find(|correction| !bytes.as_chunks().0.contains(&correction.encode())) {
+            Some(Correction { height, .. }) => Err(StorageError::corrupt(
+                self.path.display().to_string(),
+                format!("the line of height {height} is not what was written"),
+            )),
+            None => Ok(()),
+        }
+    }
+
     pub(crate) fn get(&self, height: u64) -> Option<&Correction> {
         self.lines.get(&height)
     }

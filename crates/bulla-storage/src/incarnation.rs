@@ -77,6 +77,11 @@ pub fn write(dir: impl Into<DiskPath>, known: &BTreeMap<u64, Incarnation>) -> Re
     })
 }
 
+/// Whether these are the bytes of such a file.
+pub(crate) fn is_whole(bytes: &[u8]) -> bool {
+    std::str::from_utf8(bytes).ok().and_then(decode).is_some()
+}
+
 /// What one of the two files says, if it is there and whole.
 fn read_one(path: &DiskPath) -> Result<Option<BTreeMap<u64, Incarnation>>, StorageError> {
     let bytes = match path.read() {

@@ -66,6 +66,7 @@ mod scrub_block;
 mod scrub_log;
 mod scrub_mark;
 mod scrub_rows;
+mod scrub_servers;
 mod seal;
 mod seal_rows;
 mod sealed_log;

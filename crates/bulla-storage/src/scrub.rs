@@ -14,12 +14,13 @@ use crate::scrub_block::Walk;
 use crate::scrub_log::LogWalk;
 use crate::scrub_mark::ScrubPlace;
 use crate::scrub_rows::{RowStep, RowWalk};
+use crate::scrub_servers;
 use crate::store::Store;
 
 /// One pass, from [`Store::scrub`].
 ///
 /// ```text
-/// identity ▶ guard ▶ block 0, its rows, seal and payloads ▶ block 1 ▶ ... ▶ all rows, table by table ▶ Raft log
+/// identity, servers ▶ guard ▶ block 0, its rows, seal and payloads ▶ block 1 ▶ ... ▶ all rows, table by table ▶ Raft log
 /// ```
 /// It reads what was stored when it gets there, so recording goes on meanwhile and is no finding. All of it is read from
 /// the disk, the databases too, whose pages this process has in memory.
@@ -97,7 +98,9 @@ impl Scrub {
             At::Identity => {
                 self.at = At::Guard;
                 forget_pages(&store.ledger().directory.ledger());
-                check_identity(store)
+                let mut step = check_identity(store);
+                step.findings.extend(scrub_servers::damaged(store));
+                step
             }
             At::Guard => {
                 self.at = At::Block(0);
@@ -200,7 +203,7 @@ impl Scrub {
 
 /// Has the operating system read a file from the disk again: a page that is in memory would hide what has become of it
 /// there. Only advice: what does not follow it is read all the same.
-fn forget_pages(path: &DiskPath) {
+pub(crate) fn forget_pages(path: &DiskPath) {
     if let Err(error) = path.drop_cached() {
         tracing::debug!(path = %path.display(), %error, "its pages stay in memory");
     }
@@ -232,6 +235,7 @@ fn check_identity(store: &Store) -> ScrubStep {
 
 /// The guard's lines, each in itself.
 fn check_guard(store: &Store) -> ScrubStep {
+    forget_pages(&store.ledger().directory.guard());
     match store.guard().verify() {
         Ok(lines) => ScrubStep { bytes: lines * LINE_LEN, findings: Vec::new() },
         Err(error) => {

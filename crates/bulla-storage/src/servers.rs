@@ -159,11 +159,9 @@ impl Ledger {
 }
 
 fn write(path: &DiskPath, configs: &[ConfigLeaf]) -> Result<(), StorageError> {
-    let mut bytes = encode_configs(configs);
-    bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_be_bytes());
     let incomplete = partial(path);
     incomplete.remove()?;
-    write_private(&incomplete, &bytes)?;
+    write_private(&incomplete, &kept(configs))?;
     publish(&incomplete, path)
 }
 
@@ -173,11 +171,27 @@ fn read(path: &DiskPath) -> Result<Vec<ConfigLeaf>, StorageError> {
         return Ok(Vec::new());
     }
     let bytes = path.read().map_err(StorageError::io("read", path))?;
-    let whole = bytes.split_last_chunk().filter(|(leaves, sum)| crc32c::crc32c(leaves).to_be_bytes() == **sum);
-    Ok(whole.and_then(|(leaves, _)| decode_configs(leaves)).unwrap_or_else(|| {
+    Ok(from_kept(&bytes).unwrap_or_else(|| {
         tracing::error!(path = %path.display(), "what is kept of the configurations is damaged");
         Vec::new()
     }))
+}
+
+/// The bytes of the file that keeps these.
+pub(crate) fn kept(configs: &[ConfigLeaf]) -> Vec<u8> {
+    let mut bytes = encode_configs(configs);
+    bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_be_bytes());
+    bytes
+}
+
+fn from_kept(bytes: &[u8]) -> Option<Vec<ConfigLeaf>> {
+    let (leaves, _) = bytes.split_last_chunk().filter(|(leaves, sum)| crc32c::crc32c(leaves).to_be_bytes() == **sum)?;
+    decode_configs(leaves)
+}
+
+/// Whether these are the bytes of such a file.
+pub(crate) fn is_whole(bytes: &[u8]) -> bool {
+    from_kept(bytes).is_some()
 }
 
 impl Charter {

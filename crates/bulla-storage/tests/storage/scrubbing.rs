@@ -51,7 +51,7 @@ fn node(voter: usize) -> Node {
 }
 
 /// A whole pass, with `mend` called as soon as something is found.
-fn scrub(node: &Node, mut mend: impl FnMut(&Finding)) -> Vec<Finding> {
+pub(crate) fn scrub(node: &Node, mut mend: impl FnMut(&Finding)) -> Vec<Finding> {
     let mut scrub = node.store().scrub();
     let mut found = Vec::new();
     while let Some(ScrubStep { findings, .. }) = scrub.step(node.store()) {

@@ -1,15 +1,18 @@
 //! Servers come and go one at a time: from then on others sign, and every copy of the blocks says so.
 
+use std::fs;
 use std::sync::Arc;
 
 use bulla_ledger::Transfer;
 use bulla_sealing::{ConfigNode, Policy, ServersError, verify_receipt};
 use bulla_storage::{
-    AttestOutcome, ClosedTable, ReadOnlyStore, ReceiptAnswer, ServersOutcome, StagedProof, StorageError, Store,
+    AttestOutcome, ClosedTable, Incarnation, ReadOnlyStore, ReceiptAnswer, Remedy, ServersOutcome, StagedProof,
+    StorageError, Store, incarnation,
 };
 
 use crate::catching_up::{everything, fetch, replay_point};
 use crate::node::{Node, asset_id, attestation, identities, opening_items, options, party_id, plain, record_id};
+use crate::scrubbing::scrub;
 
 /// The servers with these numbers, as a configuration has them.
 fn servers(numbers: &[u8]) -> Vec<ConfigNode> {
@@ -296,4 +299,28 @@ fn a_backup_goes_on_through_the_changes() {
     node.reopen_after(|node| assert_eq!(copy(node), 2)).unwrap();
     let verified = ReadOnlyStore::open(home.path()).unwrap().verify_all(&mut |_| {}).unwrap();
     assert_eq!(verified.blocks, 2);
+}
+
+#[test]
+fn a_scrub_finds_and_mends_what_is_kept_about_the_servers() {
+    let node = changed(1);
+    incarnation::write(node.store().path(), &[(2, Incarnation::decode(&[7; Incarnation::LEN]))].into()).unwrap();
+    assert_eq!(scrub(&node, |_| {}), []);
+    for name in ["configurations", "incarnations", "incarnations.again"] {
+        let good = fs::read(node.file(name)).unwrap();
+        let flipped = (0..good.len()).step_by(17).map(|at| [&good[..at], &[good[at] ^ 1], &good[at + 1..]].concat());
+        for bad in flipped.chain([Vec::new(), good.repeat(2)]) {
+            fs::write(node.file(name), bad).unwrap();
+            let found = scrub(&node, |_| node.store().mend_servers().unwrap());
+            assert!(
+                matches!(&found[..], [one] if one.remedy == Remedy::Servers && one.what.ends_with(name)),
+                "{found:?}"
+            );
+            assert_eq!(fs::read(node.file(name)).unwrap(), good);
+        }
+    }
+    for name in ["incarnations", "incarnations.again"] {
+        fs::write(node.file(name), name).unwrap();
+    }
+    assert!(matches!(node.store().mend_servers(), Err(StorageError::Corrupt { .. })));
 }

@@ -72,6 +72,7 @@ pub(crate) struct Timestamps {
 struct Asked {
     url: String,
     client: TimestampClient,
+    authority: Option<TimestampAuthority>,
     every: Duration,
     /// Why there was no timestamp when it was asked last.
     problem: Mutex<Option<String>>,
@@ -113,6 +114,14 @@ impl Timestamps {
         });
         let timestamp =
             sound.inspect_err(|error| tracing::error!(size, %error, "a kept timestamp was changed")).ok()?;
+        // One of another authority may be from before this one was configured.
+        if let Some(authority) = self.asked.as_ref().and_then(|asked| asked.authority.as_ref())
+            && let Err(error @ (AuthorityError::OtherContent | AuthorityError::BadSignature)) =
+                timestamp.signed_by(authority)
+        {
+            tracing::error!(size, %error, "a kept timestamp was changed");
+            return None;
+        }
         Some((reply, timestamp))
     }
 
@@ -134,7 +143,8 @@ impl Asked {
         let authority = configured.certificate.as_deref().map(read_certificate).transpose()?;
         Ok(Asked {
             url: configured.url.clone(),
-            client: TimestampClient::new(&configured.url, authority, TIME_MAX)?,
+            client: TimestampClient::new(&configured.url, authority.clone(), TIME_MAX)?,
+            authority,
             every: Duration::from_secs(configured.every_s.into()),
             problem: Mutex::default(),
         })

@@ -4,12 +4,13 @@
 
 use bytes::Bytes;
 
+use crate::admission::Admission;
 use crate::command::{self, Content};
 use crate::fence::ENVELOPE_BYTES;
 use crate::message::{self, Request};
 use crate::replay::ReplayFrom;
 use crate::types::Vote;
-use crate::wire;
+use crate::{hearsay, wire};
 
 /// An entry of the Raft log.
 pub fn log_entry(bytes: &[u8]) -> Option<Vec<u8>> {
@@ -58,6 +59,16 @@ pub fn term_of_leader(message: &[u8]) -> Option<u64> {
 pub fn peer_reply(bytes: &[u8]) -> Option<Vec<u8>> {
     let (reply, rest) = message::read_reply(&Bytes::copy_from_slice(bytes)).ok()?;
     Some([&wire::encode(&reply)[..], &rest].concat())
+}
+
+/// What a server answers another that knocks.
+pub fn peer_admission(bytes: &[u8]) -> Option<Vec<u8>> {
+    Some(wire::encode(&wire::decode::<Admission>("admission", bytes).ok()?).to_vec())
+}
+
+/// What a server answers another that asks who signed when.
+pub fn peer_configurations(bytes: &[u8]) -> Option<Vec<u8>> {
+    Some(hearsay::answer(&hearsay::told(&Bytes::copy_from_slice(bytes))?).to_vec())
 }
 
 /// Where a server goes on from.

@@ -17,10 +17,14 @@ const WHAT: &str = "configurations of a ledger";
 
 /// The answer to a server that asks.
 pub(crate) fn tell(ledger: &Ledger) -> Bytes {
-    wire::encode(&ledger.configurations().iter().map(ConfigLeaf::encode).collect::<Vec<_>>())
+    answer(&ledger.configurations())
 }
 
-fn told(answer: &Bytes) -> Option<Vec<ConfigLeaf>> {
+pub(crate) fn answer(configs: &[ConfigLeaf]) -> Bytes {
+    wire::encode(&configs.iter().map(ConfigLeaf::encode).collect::<Vec<_>>())
+}
+
+pub(crate) fn told(answer: &Bytes) -> Option<Vec<ConfigLeaf>> {
     let leaves: Vec<Vec<u8>> = wire::decode(WHAT, answer).ok()?;
     leaves.iter().map(|leaf| ConfigLeaf::decode(leaf).ok()).collect()
 }

@@ -10,8 +10,13 @@ use uuid::Uuid;
 pub type Refit = fn(&mut [u8]) -> Option<()>;
 
 /// The targets whose inputs have something of the kind in front of what else could be wrong.
-pub const REFITS: [(&str, Refit); 4] =
-    [("block-file", block_file), ("guard-file", guard_file), ("header", header), ("side-data", side_data)];
+pub const REFITS: [(&str, Refit); 5] = [
+    ("block-file", block_file),
+    ("guard-file", guard_file),
+    ("header", header),
+    ("peer-frame", peer_frame),
+    ("side-data", side_data),
+];
 
 /// The input with everything made to fit; `None` when that is not possible, or nothing of this target has to.
 pub fn refitted(target: &str, input: &[u8]) -> Option<Vec<u8>> {
@@ -66,6 +71,14 @@ fn guard_file(bytes: &mut [u8]) -> Option<()> {
         let sum = format!("{:08x}", crc32c::crc32c(&line[..106]));
         put(line, 107, sum.as_bytes());
     }
+    Some(())
+}
+
+/// The header has the length of the body, and a checksum of all else.
+fn peer_frame(bytes: &mut [u8]) -> Option<()> {
+    put(bytes, 0, &(bytes.len().checked_sub(22)? as u32).to_be_bytes());
+    let sum = crc32c::crc32c_append(crc32c::crc32c(&bytes[..18]), &bytes[22..]);
+    put(bytes, 18, &sum.to_be_bytes());
     Some(())
 }
 

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::LazyLock;
 
+use bulla_api::peer::accepted as peer;
 use bulla_client::{CompactAnswer, Tile, Timestamp, TimestampAuthority};
 use bulla_consensus::accepted as consensus;
 use bulla_ledger::{Asset, Class, Party, Position, Record, State, Transfer};
@@ -17,14 +18,17 @@ use bulla_storage::accepted as storage;
 pub type Target = fn(&[u8]) -> bool;
 
 /// Every target with its name, which is also that of its directory in the corpus.
-pub const TARGETS: [(&str, Target); 34] = [
+pub const TARGETS: [(&str, Target); 38] = [
     ("add-checkpoint", |bytes| {
         same(bytes, AddCheckpoint::parse(bytes).ok().map(|request| request.to_text().into_bytes()))
     }),
     ("asset-row", |bytes| same(bytes, Asset::decode(bytes).ok().map(|row| row.encode().to_vec()))),
     ("attestation", |bytes| same(bytes, Attestation::decode(bytes).ok().map(|read| read.encode()))),
     ("block-file", block_file),
-    ("certificate", |bytes| same(bytes, Certificate::parse(bytes).ok().map(|read| read.to_text().into_bytes()))),
+    ("certificate", |bytes| {
+        let parts = Certificate::parse_parts(bytes).ok();
+        same(bytes, parts.map(|parts| parts.iter().flat_map(|part| part.to_text().into_bytes()).collect()))
+    }),
     ("checkpoint", |bytes| same(bytes, parsed::<Checkpoint>(bytes))),
     ("class-row", |bytes| same(bytes, Class::decode(bytes).ok().map(|row| row.encode().to_vec()))),
     ("compact-answers", |bytes| {
@@ -41,6 +45,10 @@ pub const TARGETS: [(&str, Target); 34] = [
     ("log-entry", |bytes| same(bytes, consensus::log_entry(bytes))),
     ("map-proof", |bytes| same(bytes, MapProof::decode(bytes).ok().map(|read| read.encode()))),
     ("party-row", |bytes| same(bytes, Party::decode(bytes).ok().map(|row| row.encode().to_vec()))),
+    ("peer-admission", |bytes| same(bytes, consensus::peer_admission(bytes))),
+    ("peer-configurations", |bytes| same(bytes, consensus::peer_configurations(bytes))),
+    ("peer-frame", |bytes| same(bytes, peer::frame(bytes))),
+    ("peer-hello", |bytes| same(bytes, peer::hello(bytes))),
     ("peer-reply", |bytes| same(bytes, consensus::peer_reply(bytes))),
     ("peer-request", |bytes| same(bytes, consensus::peer_request(bytes))),
     ("policy", policy),

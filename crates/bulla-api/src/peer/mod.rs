@@ -21,6 +21,8 @@ use std::fmt;
 use bulla_node::NodeId;
 use uuid::Uuid;
 
+#[doc(hidden)]
+pub mod accepted;
 mod answer;
 mod backoff;
 mod call;

@@ -90,6 +90,7 @@ mod tests {
         let genesis = ConfigLeaf::genesis("ledger.example", node(0, 200).public_key, before).unwrap();
         let next = genesis.next_servers(1, RecoveredFrom { size: 3, root: Hash([1; 32]) }, after)?;
         assert_eq!(ConfigLeaf::decode(&next.encode()).as_ref(), Ok(&next));
+        assert_eq!(next.recovered_from, Some(RecoveredFrom { size: 3, root: Hash([1; 32]) }));
         Ok(next.nodes.len())
     }
 

@@ -209,3 +209,24 @@ fn a_group_has_a_name_of_its_own_that_a_policy_file_can_say() {
         assert_eq!(refused, Err(KeyError::ReservedName { name: unsayable.into() }));
     }
 }
+
+#[test]
+fn hashes_are_in_the_order_of_their_bytes_and_shown_as_they_are_written() {
+    let [first, last] = [0, 31].map(|at| Hash(std::array::from_fn(|place| u8::from(place == at))));
+    assert!(Hash::ZERO < last && last < first);
+    assert_eq!(format!("{last:?}"), format!("Hash({last})"));
+}
+
+#[test]
+fn servers_go_by_the_id_of_their_ledger_until_it_is_restored() {
+    let (genesis, from) = (config(), RecoveredFrom { size: 3, root: Hash::ZERO });
+    let restored = genesis.next_epoch(1, from, genesis.log_key, genesis.nodes.clone()).unwrap();
+    assert_eq!([&genesis, &restored].map(|config| config.members_id() == genesis.ledger_id), [true, false]);
+}
+
+#[test]
+fn the_policy_of_the_servers_alone_demands_no_witness() {
+    let ConfigLeaf { origin, ledger_id, log_key, nodes, .. } = config();
+    let knows = Policy::new(&origin, ledger_id, log_key, nodes, vec![node("witness")]).unwrap();
+    assert_eq!(knows.clone().demanding(Quorum::Witness("witness".into())).unwrap().of_servers(), knows);
+}

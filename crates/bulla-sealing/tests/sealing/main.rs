@@ -14,5 +14,6 @@ mod seals;
 mod small_ledger;
 mod state_map;
 mod state_proofs;
+mod subtrees;
 mod vectors;
 mod witness;

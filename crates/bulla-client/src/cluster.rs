@@ -293,7 +293,7 @@ pub struct MemberView {
     pub url: Option<String>,
     /// What it is to Raft.
     pub role: Role,
-    /// The newest height that it has signed.
+    /// The height up to which it has signed every block.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attested_height: Option<u64>,
     /// What the leader knows of it; absent while there is no leader to ask.

@@ -175,8 +175,9 @@ async fn a_timestamp_that_was_changed_on_disk_is_not_handed_out_and_a_wrong_cert
     let flipped = |at: usize| [&proven.reply[..at], &[proven.reply[at] ^ 1], &proven.reply[at + 1..]].concat();
     // The first GeneralizedTime is the one that is stated, and the signature is the last thing in a reply.
     let time = proven.reply.windows(4).position(|bytes| bytes == b"\x18\x0f20").unwrap();
-    let (other_second, other_signature) = (flipped(time + 15), flipped(proven.reply.len() - 1));
-    for changed in [&proven.reply[..100], &b""[..], &other_signature, &other_second] {
+    let (before_the_certificate, other_signature) =
+        ([&proven.reply[..time + 4], b"01", &proven.reply[time + 6..]].concat(), flipped(proven.reply.len() - 1));
+    for changed in [&proven.reply[..100], &b""[..], &other_signature, &before_the_certificate] {
         std::fs::write(&path, changed).unwrap();
         assert!(get(&cluster, 1, &format!("/checkpoint/{size}/timestamp")).await.0.starts_with("HTTP/1.1 404"));
     }

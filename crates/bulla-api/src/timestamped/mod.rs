@@ -114,12 +114,10 @@ impl Timestamps {
         });
         let timestamp =
             sound.inspect_err(|error| tracing::error!(size, %error, "a kept timestamp was changed")).ok()?;
-        // One of another authority may be from before this one was configured.
         if let Some(authority) = self.asked.as_ref().and_then(|asked| asked.authority.as_ref())
-            && let Err(error @ (AuthorityError::OtherContent | AuthorityError::BadSignature)) =
-                timestamp.signed_by(authority)
+            && let Err(error) = timestamp.signed_by(authority)
         {
-            tracing::error!(size, %error, "a kept timestamp was changed");
+            tracing::error!(size, %error, "a kept timestamp was changed, or its authority is not in `certificate`");
             return None;
         }
         Some((reply, timestamp))

@@ -230,3 +230,27 @@ fn the_policy_of_the_servers_alone_demands_no_witness() {
     let knows = Policy::new(&origin, ledger_id, log_key, nodes, vec![node("witness")]).unwrap();
     assert_eq!(knows.clone().demanding(Quorum::Witness("witness".into())).unwrap().of_servers(), knows);
 }
+
+#[test]
+fn policies_have_the_same_servers_whatever_their_witnesses_and_in_no_other_case() {
+    let is_same = |change: fn(&mut ConfigLeaf)| {
+        let mut other = config();
+        change(&mut other);
+        let other = Policy::new(&other.origin, other.ledger_id, other.log_key, other.nodes, vec![node("witness")]);
+        policy().has_same_servers(&other.unwrap())
+    };
+    assert!(is_same(|_| {}));
+    assert!(!is_same(|config| config.origin.push('x')));
+    assert!(!is_same(|config| config.log_key = node("other").public_key));
+    assert!(!is_same(|config| config.nodes.truncate(1)));
+}
+
+#[test]
+fn a_log_that_goes_on_has_a_leaf_for_each_block_before() {
+    let (genesis, from) = (config(), RecoveredFrom { size: 3, root: Hash([7; 32]) });
+    let mut leaf = genesis.next_epoch(3, from, genesis.log_key, genesis.nodes.clone()).unwrap().encode();
+    ConfigLeaf::decode(&leaf).unwrap();
+    let size_ends = leaf.windows(32).position(|bytes| bytes == from.root.0).unwrap();
+    leaf[size_ends - 1] = 2;
+    assert!(matches!(ConfigLeaf::decode(&leaf), Err(DecodeError::Invalid { field: "recovered_size", .. })));
+}

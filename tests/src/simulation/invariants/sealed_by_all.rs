@@ -36,8 +36,18 @@ impl SealedByAll {
         // One that is rebuilt meanwhile tells nobody what it knows.
         let Some(Ok(Some(note))) = by.ledger().map(Ledger::checkpoint) else { return Ok(0) };
         let sealed = self.sealed;
-        let has_signed = |server: &&Server| note.signatures.iter().any(|line| line.name == server.identity.node_name);
-        for server in servers.iter().filter(has_signed) {
+        let has_signed = |name: &str| note.signatures.iter().any(|line| line.name == name);
+        // A table that waited while the servers changed is sealed by those of then.
+        let configs = by.ledger().map(Ledger::configurations).unwrap_or_default();
+        let its_own = configs.iter().rposition(|config| config.first_height < sealed).unwrap_or(0);
+        if !configs[its_own..].iter().any(|config| config.nodes.iter().all(|node| has_signed(&node.name))) {
+            return Err(format!(
+                "sealed by all: not all have signed block {}, which is sealed on node {}",
+                sealed - 1,
+                by.node_id()
+            ));
+        }
+        for server in servers.iter().filter(|server| has_signed(&server.identity.node_name)) {
             if self.stored.get(&server.node_id()).copied().unwrap_or(0) < sealed {
                 let (by, lacks) = (by.node_id(), server.node_id());
                 return Err(format!(

@@ -1,5 +1,6 @@
 //! Real servers under load while everything goes wrong that may: nothing acknowledged is lost, and all agree.
 
+mod asleep;
 mod cables;
 mod clocks;
 mod disks;

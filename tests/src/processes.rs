@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
 use bulla_api::ports::free_ports;
-use bulla_client::{Client, ClientOptions};
+use bulla_client::{Client, ClientOptions, ScrubView};
 use bulla_node::config::{ClusterConfig, ClusterNode};
 use bulla_sealing::{ConfigLeaf, Policy};
 use tempfile::TempDir;
@@ -163,6 +163,14 @@ impl ProcessCluster {
             (leaders.len() == 1).then(|| leaders[0])
         })
         .await
+    }
+
+    /// Has a server read all that it stores, and returns what its scrubber has done by the end of that.
+    pub async fn scrubbed(&self, node_id: u64) -> ScrubView {
+        let server = self.client_of_server(node_id);
+        let asked = server.scrub().await.expect("a pass is asked for");
+        let done = async || server.cluster().await.ok()?.scrub.filter(|scrub| scrub.passes >= asked.passes);
+        until("the pass is over", done).await
     }
 
     /// The process of a running server.

@@ -188,3 +188,43 @@ async fn a_timestamp_that_was_changed_on_disk_is_not_handed_out_and_a_wrong_cert
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(!output.status.success() && said.contains("authority.pem is of no use as `certificate`"), "{said}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scrub_sets_a_damaged_timestamp_aside_and_leaves_that_of_a_stranger_to_a_person() {
+    let (Some(authority), Some(stranger)) = (Authority::make(P256), Authority::make(P256)) else { return };
+    let responder = Responder::start(authority, Manner::Honest).await;
+    let mut cluster = cluster_asking(&responder, 1).await;
+    let client = cluster.client();
+    enroll(&client, "Central stores").await;
+    let proven = until("there is a timestamp", async || client.timestamp(None).await.ok()).await;
+    let path = cluster.config().nodes[0].data.join(format!("timestamps/{}.tsr", proven.sealed.checkpoint.size));
+    assert_eq!(cluster.scrubbed(1).await.found, 0);
+
+    let believe = async |cluster: &mut ProcessCluster, authority: &Authority| {
+        cluster.kill(1).await;
+        std::fs::copy(authority.certificate(), cluster.directory().join("authority.pem")).unwrap();
+        cluster.start_server(1).await;
+    };
+    believe(&mut cluster, &stranger).await;
+    let scrubbed = cluster.scrubbed(1).await;
+    assert!(matches!(&scrubbed.damaged[..], [one] if one.waits_for.starts_with("a person")), "{scrubbed:?}");
+    assert!(path.exists(), "it may be evidence that is as good as ever");
+
+    believe(&mut cluster, responder.authority()).await;
+    let mut other_signature = proven.reply.clone();
+    *other_signature.last_mut().unwrap() ^= 1;
+    std::fs::write(&path, &other_signature).unwrap();
+    let scrubbed = cluster.scrubbed(1).await;
+    assert_eq!((scrubbed.found, scrubbed.healed), (1, 1), "{scrubbed:?}");
+    assert_eq!(std::fs::read(path.with_extension("damaged")).unwrap(), other_signature);
+    until("both are incidents, and over", async || {
+        let told = cluster.succeed(&["cluster", "incidents"]).await;
+        (told.contains("evidence_damaged") && told.contains("set aside")).then_some(())
+    })
+    .await;
+
+    // Nothing is left that says when it asked last.
+    believe(&mut cluster, responder.authority()).await;
+    let from = Some(proven.sealed.checkpoint.size);
+    until("another timestamp covers what that one did", async || client.timestamp(from).await.ok()).await;
+}

@@ -1,5 +1,8 @@
 //! Three real servers and two real witnesses: what they cosign is in receipts, and what they do not holds nothing up.
 
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
 use std::time::Instant;
 
 use bulla_client::{Act, Client, ClientOptions, Named, RecordAnswer, Stage, TransferRequest};
@@ -65,6 +68,12 @@ impl Witnessed {
         let mut options = ClientOptions::new([self.url(node_id)]);
         options.policy = Some(policy.clone());
         Client::new(options).unwrap()
+    }
+
+    /// Where a server keeps the cosignatures of a witness.
+    fn kept(&self, node_id: u64, witness: &WitnessProcess) -> PathBuf {
+        let name: String = witness.key.public_key.iter().map(|byte| format!("{byte:02x}")).collect();
+        self.cluster.config().node(node_id).unwrap().data.join("witnessed").join(name)
     }
 
     fn url(&self, node_id: u64) -> String {
@@ -149,10 +158,8 @@ async fn witnesses_are_asked_no_more_often_than_is_set_and_every_checkpoint_that
     }
     witnessed.receipt(1, last, &both).await;
     let spans = begun.elapsed().as_secs() / 3 + 2;
-    for WitnessProcess { key, .. } in &witnessed.witnesses {
-        let name: String = key.public_key.iter().map(|byte| format!("{byte:02x}")).collect();
-        let kept = witnessed.cluster.config().node(1).unwrap().data.join("witnessed").join(name);
-        let cosigned = std::fs::metadata(kept).unwrap().len() / 88;
+    for witness in &witnessed.witnesses {
+        let cosigned = std::fs::metadata(witnessed.kept(1, witness)).unwrap().len() / 88;
         // One in each; and another one where the three servers were not of one mind which is the newest.
         assert!(cosigned <= 2 * spans, "{cosigned} checkpoints in {spans} spans of three seconds");
     }
@@ -231,4 +238,37 @@ async fn proofs_certificates_and_blocks_satisfy_those_who_demand_both_witnesses(
         let block = until("the block is covered", async || client.block(without.height).await.ok()).await;
         assert!(block.later.is_some());
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scrub_blots_out_cosignatures_that_are_damaged_or_forged_and_receipts_have_later_ones() {
+    let witnessed = Witnessed::start(1).await;
+    let (both, mut records) = (witnessed.demanding(2), Vec::new());
+    for name in ["Central stores", "Ada Byron", "Grace Hopper"] {
+        records.push(enroll(&witnessed.cluster.client(), name).await);
+        witnessed.receipt(1, records[records.len() - 1], &both).await;
+    }
+    assert_eq!(witnessed.cluster.scrubbed(1).await.found, 0);
+
+    let kept = File::options().read(true).write(true).open(witnessed.kept(1, &witnessed.witnesses[0])).unwrap();
+    let change = |number: u64, change: fn(&mut [u8; 88])| {
+        let mut line = [0; 88];
+        kept.read_exact_at(&mut line, 88 * number).unwrap();
+        change(&mut line);
+        kept.write_all_at(&line, 88 * number).unwrap();
+    };
+    fn forge(line: &mut [u8; 88], at: usize) {
+        line[at] ^= 1;
+        let fits = crc32c::crc32c(&line[..84]);
+        line[84..].copy_from_slice(&fits.to_be_bytes());
+    }
+    change(0, |line| line[20] ^= 1);
+    change(1, |line| forge(line, 0));
+    change(2, |line| forge(line, 20));
+    let scrubbed = witnessed.cluster.scrubbed(1).await;
+    assert_eq!((scrubbed.found, scrubbed.healed), (3, 3), "{scrubbed:?}");
+    for record_id in records {
+        witnessed.receipt(1, record_id, &both).await;
+    }
+    assert_eq!(witnessed.cluster.scrubbed(1).await.found, 3, "nothing is found twice");
 }

@@ -25,6 +25,28 @@ impl Seal {
     }
 }
 
+/// What a ledger has at the size that a timestamp or a cosignature is kept for.
+pub(crate) enum SealAt {
+    Sealed(SignedNote),
+    /// No block ends there, so nobody was ever shown such a checkpoint.
+    NoBlock,
+    /// The seal is still to be replayed or fetched, or cannot be read: that is not the fault of what is kept.
+    NotKnown,
+}
+
+impl SealAt {
+    pub(crate) fn size(ledger: &Ledger, size: u64) -> SealAt {
+        let is_to_come = |newest: Option<Seal>| newest.is_none_or(|newest| newest.size < size) && size <= ledger.size();
+        match Seal::newest(ledger).map(is_to_come) {
+            Ok(false) => match ledger.checkpoint_of_size(size) {
+                Ok(seal) => seal.map_or(SealAt::NoBlock, SealAt::Sealed),
+                Err(_) => SealAt::NotKnown,
+            },
+            Ok(true) | Err(_) => SealAt::NotKnown,
+        }
+    }
+}
+
 /// Waits until something may have been sealed, at most for `longest` and at most five seconds; whether the node still runs.
 pub(crate) async fn next_seal(events: &mut Receiver<Event>, longest: Duration) -> bool {
     let sealed = async {

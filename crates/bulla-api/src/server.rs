@@ -49,6 +49,8 @@ impl Server {
         let (node, peers) = open(config, me, local, security, peers).await?;
         let witnesses = Witnesses::open(&config.witnesses, &me.data, &node.policy()).map_err(|error| failed(&error))?;
         let timestamps = Timestamps::open(config.timestamp.as_ref(), &me.data).map_err(|error| failed(&error))?;
+        node.add_annex(Arc::new(witnesses.clone()));
+        node.add_annex(Arc::new(timestamps.clone()));
         let following = [witnesses.follow(&node), timestamps.follow(&node)];
         let router = router_with(node.clone(), witnesses, timestamps, access.clone());
         let http = HttpServer::serve_router(router, config.limits.clone(), access, http.listen()?)

@@ -44,6 +44,7 @@ impl Engine {
                 self.quarantine(QuarantineReason::Damaged { what });
                 Err("the ledger to be rebuilt from the peers".into())
             }
+            Remedy::Annex { mended } => mended.clone(),
             Remedy::Operator => Err("a person: replace this server, or restore the file from where it was kept".into()),
         }
     }

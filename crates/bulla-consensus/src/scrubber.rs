@@ -325,11 +325,12 @@ fn word(remedy: &Remedy) -> &'static str {
         Remedy::Servers => "servers_file_damaged",
         Remedy::Purge | Remedy::WriteAgain => "log_damaged",
         Remedy::Rebuild => "ledger_damaged",
+        Remedy::Annex { .. } => "evidence_damaged",
         Remedy::Operator => "identity_damaged",
     }
 }
 
-const WORDS: [&str; 8] = [
+const WORDS: [&str; 9] = [
     "block_damaged",
     "side_data_damaged",
     "rows_damaged",
@@ -337,6 +338,7 @@ const WORDS: [&str; 8] = [
     "servers_file_damaged",
     "log_damaged",
     "ledger_damaged",
+    "evidence_damaged",
     "identity_damaged",
 ];
 

@@ -12,8 +12,8 @@ use bulla_ledger::{Asset, AssetId, PartyId, Record, RecordId};
 use bulla_sealing::{Policy, SignedNote};
 use bulla_storage::identity as identity_files;
 use bulla_storage::{
-    Answer, Batch, BlockView, Entry, Identity, Incident, Item, Ledger, ReceiptAnswer, StorageError, Store, TableView,
-    has_to_hear_who_belongs, policy_of,
+    Annex, Answer, Batch, BlockView, Entry, Identity, Incident, Item, Ledger, ReceiptAnswer, StorageError, Store,
+    TableView, has_to_hear_who_belongs, policy_of,
 };
 use tokio::sync::broadcast;
 use uuid::Uuid;
@@ -277,6 +277,12 @@ impl Node {
     /// completed once it is.
     pub fn scrub_now(&self) -> u64 {
         self.0.member.scrub_now()
+    }
+
+    /// Has every pass of the scrubber read these files too, which the caller keeps in the data directory. What is found in them
+    /// is an incident, as any other damage. The annex must not hold this node.
+    pub fn add_annex(&self, annex: Arc<dyn Annex>) {
+        self.0.store.add_annex(annex);
     }
 
     /// Waits until so many passes of the scrubber are completed, at most `limit`; whether they are.

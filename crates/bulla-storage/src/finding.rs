@@ -46,6 +46,11 @@ pub enum Remedy {
     WriteAgain,
     /// The ledger's rows have to be made anew from blocks that are verified.
     Rebuild,
+    /// It is in an [`Annex`](crate::Annex), whose keeper has done what can be done.
+    Annex {
+        /// How it was put right, or what that waits for.
+        mended: Result<String, String>,
+    },
     /// Nothing a program should do: who this node is or what it signed is not what it was.
     Operator,
 }

@@ -362,6 +362,7 @@ mod tests {
     use std::path::PathBuf;
 
     use super::*;
+    use crate::flipped::flipped;
 
     fn root(byte: u8) -> Hash {
         Hash([byte; 32])
@@ -463,11 +464,9 @@ mod tests {
         Guard::open(&path).unwrap().correct(&agreed(2, 30, 77), None).unwrap();
         let corrections = path.with_file_name("guard.corrections");
         let good = std::fs::read(&corrections).unwrap();
-        for at in 0..good.len() {
+        for (at, bad) in flipped(&good) {
             std::fs::write(&corrections, &good).unwrap();
             let running = Guard::open(&path).unwrap();
-            let mut bad = good.clone();
-            bad[at] ^= 1;
             std::fs::write(&corrections, &bad).unwrap();
             assert!(matches!(running.verify(), Err(StorageError::Corrupt { .. })), "byte {at}, while it runs");
             drop(running);

@@ -73,7 +73,7 @@ impl Corrections {
         if self.lines.is_empty() {
             return Ok(());
         }
-        let _only_advice = self.path.drop_cached();
+        crate::scrub::forget_pages(&self.path);
         let bytes = self.path.read().map_err(StorageError::io("read", &self.path))?;
         match self.iter().find(|correction| !bytes.as_chunks().0.contains(&correction.encode())) {
             Some(Correction { height, .. }) => Err(StorageError::corrupt(

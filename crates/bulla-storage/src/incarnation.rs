@@ -122,6 +122,7 @@ const HEAD: &str = "bulla incarnations v1";
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::flipped::flipped;
 
     fn some() -> BTreeMap<u64, Incarnation> {
         let one = |number| Incarnation {
@@ -170,9 +171,7 @@ mod tests {
     #[test]
     fn what_was_changed_is_not_remembered() {
         let good = encode(&some()).into_bytes();
-        for at in 0..good.len() {
-            let mut bad = good.clone();
-            bad[at] ^= 1;
+        for (at, bad) in flipped(&good) {
             assert_eq!(std::str::from_utf8(&bad).ok().and_then(decode), None, "byte {at}");
             assert_eq!(std::str::from_utf8(&good[..at]).ok().and_then(decode), None, "cut at {at}");
         }

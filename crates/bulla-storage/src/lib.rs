@@ -8,6 +8,7 @@ compile_error!("bulla contains panics of its database, which damaged pages cause
 pub mod accepted;
 mod adoption;
 mod agreed;
+mod annex;
 mod answer;
 mod apply;
 mod asset_proof;
@@ -29,6 +30,8 @@ mod error;
 mod finding;
 mod first_log;
 mod first_release;
+#[cfg(test)]
+mod flipped;
 mod fold;
 mod guard;
 mod guard_corrections;
@@ -93,6 +96,7 @@ mod view;
 
 pub use adoption::Adoption;
 pub use agreed::{AgreedTree, TooFew};
+pub use annex::{Annex, forget_pages};
 pub use answer::{Answer, Batch, Item};
 pub use asset_proof::{CertificateAnswer, StateAnswer};
 pub use block_audit::{AuditedBlock, BlockFiles, read_ahead};

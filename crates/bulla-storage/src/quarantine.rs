@@ -212,6 +212,7 @@ const HEAD: &str = "bulla quarantine v1";
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::flipped::flipped;
     use crate::identity::tests::identity;
     use crate::log_op::LogOp;
 
@@ -264,14 +265,11 @@ mod tests {
     }
 
     #[test]
-    fn every_changed_byte_of_a_mark_is_noticed() {
+    fn every_flipped_bit_of_a_mark_is_noticed() {
         let home = tempfile::tempdir().unwrap();
         let path = DiskPath::from(home.path()).join("quarantine");
         for mark in marks() {
-            let good = mark.encode().into_bytes();
-            for at in 0..good.len() {
-                let mut bad = good.clone();
-                bad[at] ^= 1;
+            for (at, bad) in flipped(mark.encode().as_bytes()) {
                 std::fs::write(&*path, &bad).unwrap();
                 assert!(matches!(Quarantine::read(&path), Err(StorageError::Corrupt { .. })), "byte {at}");
             }

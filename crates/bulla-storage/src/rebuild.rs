@@ -129,7 +129,18 @@ impl Store {
         })?;
         ledger.set_quarantined(Some(mark.reason.clone()));
         let (quarantine, marking) = (Mutex::new(Some(mark)), Mutex::default());
-        Ok(Self { raft_log, guard, ledger, identity, quarantine, marking, path, options, _lock: lock })
+        Ok(Self {
+            raft_log,
+            guard,
+            ledger,
+            identity,
+            quarantine,
+            marking,
+            annexes: Mutex::default(),
+            path,
+            options,
+            _lock: lock,
+        })
     }
 
     /// Sets aside what a marked directory holds and begins an empty ledger, unless that has been done. Nothing else may

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::chain::Charter;
 use crate::disk::{Access, DiskPath};
 use crate::error::StorageError;
 use crate::finding::{Finding, Fix, Remedy, RowFix};
@@ -20,7 +21,7 @@ use crate::store::Store;
 /// One pass, from [`Store::scrub`].
 ///
 /// ```text
-/// identity, servers ▶ guard ▶ block 0, its rows, seal and payloads ▶ block 1 ▶ ... ▶ all rows, table by table ▶ Raft log
+/// identity, servers ▶ guard ▶ block 0, its rows, seal and payloads ▶ block 1 ▶ ... ▶ all rows, table by table ▶ Raft log ▶ annexes
 /// ```
 /// It reads what was stored when it gets there, so recording goes on meanwhile and is no finding. All of it is read from
 /// the disk, the databases too, whose pages this process has in memory.
@@ -52,6 +53,10 @@ enum At {
     Block(u64),
     Rows,
     Log(LogWalk),
+    Annex {
+        number: usize,
+        place: u64,
+    },
     End,
 }
 
@@ -122,10 +127,19 @@ impl Scrub {
             At::Log(log) => match log.step(store) {
                 Some(step) => step,
                 None => {
-                    self.at = At::End;
+                    self.at = At::Annex { number: 0, place: 0 };
                     ScrubStep::default()
                 }
             },
+            &mut At::Annex { number, place } => {
+                let step;
+                (step, self.at) = match store.annex(number).map(|annex| annex.scrub(store.ledger(), place)) {
+                    Some(Some((step, place))) => (step, At::Annex { number, place }),
+                    Some(None) => (ScrubStep::default(), At::Annex { number: number + 1, place: 0 }),
+                    None => (ScrubStep::default(), At::End),
+                };
+                step
+            }
             At::End => return None,
         };
         self.bytes_done += step.bytes;
@@ -225,12 +239,16 @@ fn check_identity(store: &Store) -> ScrubStep {
         let what = format!("the identity in {}", store.path().display());
         Finding { what, detail, height: None, remedy: Remedy::Operator }
     };
-    let findings = match identity::load(&store.path) {
-        Ok(identity) if identity == *store.identity() => Vec::new(),
-        Ok(_) => vec![found("it is not the one that this node was started with".into())],
-        Err(error) => vec![found(error.to_string())],
+    let directory = &store.ledger().directory;
+    directory.identity().list().iter().flatten().for_each(forget_pages);
+    let detail = match identity::load(&store.path) {
+        Ok(identity) if identity == *store.identity() => {
+            Charter::load(directory, &identity).err().map(|error| error.to_string())
+        }
+        Ok(_) => Some("it is not the one that this node was started with".into()),
+        Err(error) => Some(error.to_string()),
     };
-    ScrubStep { bytes: 0, findings }
+    ScrubStep { bytes: 0, findings: detail.map(found).into_iter().collect() }
 }
 
 /// The guard's lines, each in itself.

@@ -78,6 +78,7 @@ const HEAD: &str = "bulla scrub v1";
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::flipped::flipped;
 
     #[test]
     fn a_mark_reads_back_as_it_was_written_and_a_changed_one_is_none() {
@@ -85,10 +86,8 @@ mod tests {
         for mark in [ScrubMark { ended_us: 1_767_225_600_000_000, place }, ScrubMark { ended_us: 0, place: None }] {
             let good = mark.encode();
             assert_eq!(ScrubMark::decode(&good), Some(mark));
-            for at in 0..good.len() {
-                let mut bad = good.clone().into_bytes();
-                bad[at] ^= 1;
-                assert_eq!(ScrubMark::decode(&String::from_utf8(bad).unwrap()), None, "byte {at}");
+            for (at, bad) in flipped(good.as_bytes()) {
+                assert_eq!(str::from_utf8(&bad).ok().and_then(ScrubMark::decode), None, "byte {at}");
             }
         }
     }

@@ -1,10 +1,11 @@
 //! A data directory in use by this process.
 
 use std::path::Path;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use redb::{Builder, Database};
 
+use crate::annex::Annex;
 use crate::chain::Charter;
 use crate::changes::Changes;
 use crate::contain::contain;
@@ -65,6 +66,7 @@ pub struct Store {
     pub(crate) quarantine: Mutex<Option<Quarantine>>,
     /// Held by whoever changes the mark, on the disk first.
     pub(crate) marking: Mutex<()>,
+    pub(crate) annexes: Mutex<Vec<Arc<dyn Annex>>>,
     pub(crate) path: DiskPath,
     pub(crate) options: StoreOptions,
     // Last, so that the directory is free only when everything above is closed.
@@ -109,6 +111,7 @@ impl Store {
             identity,
             quarantine: Mutex::default(),
             marking: Mutex::default(),
+            annexes: Mutex::default(),
             path,
             options,
             _lock: lock,

@@ -38,14 +38,28 @@ impl Kept {
         for entry in entries {
             sizes.extend(entry?.file_name().to_str().and_then(size_of));
         }
-        let mut newest_time_s = 0;
-        if let Some(newest) = sizes.last() {
-            let reply = fs::read(kept.file(*newest))?;
-            // One that was damaged is told when somebody asks for it. Here it is only as if it were very old.
-            newest_time_s = Timestamp::parse(&reply).map_or(0, |timestamp| timestamp.time_s);
-        }
+        let newest_time_s = kept.time_s_of(sizes.last().copied());
         *kept.known() = Known { sizes, newest_time_s };
         Ok(kept)
+    }
+
+    /// One that is damaged is found by a scrub. Here it is only as if it were very old.
+    fn time_s_of(&self, size: Option<u64>) -> u64 {
+        let reply = size.and_then(|size| fs::read(self.file(size)).ok());
+        reply.and_then(|reply| Timestamp::parse(&reply).ok()).map_or(0, |timestamp| timestamp.time_s)
+    }
+
+    /// Has the reply of this size count no more. Its bytes stay, as `<size>.damaged`.
+    pub(super) fn set_aside(&self, size: u64) -> io::Result<()> {
+        let path = self.file(size);
+        match fs::rename(&path, path.with_extension("damaged")) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            renamed => renamed?,
+        }
+        let mut known = self.known();
+        known.sizes.remove(&size);
+        known.newest_time_s = self.time_s_of(known.sizes.last().copied());
+        Ok(())
     }
 
     /// Keeps the reply for the checkpoint of this size, durably.
@@ -87,7 +101,7 @@ impl Kept {
         known.sizes.last().map(|size| (*size, known.newest_time_s))
     }
 
-    fn file(&self, size: u64) -> PathBuf {
+    pub(super) fn file(&self, size: u64) -> PathBuf {
         self.directory.join(format!("{size}{EXTENSION}"))
     }
 

@@ -19,6 +19,7 @@
 
 mod ask;
 mod kept;
+mod scrub;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -26,7 +27,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bulla_client::{
-    AuthorityError, Time, Timestamp, TimestampAuthority, TimestampClient, TimestampClientError, TimestampingView,
+    AuthorityError, Time, Timestamp, TimestampAuthority, TimestampClient, TimestampClientError, TimestampError,
+    TimestampingView,
 };
 use bulla_node::Node;
 use bulla_node::config::ClusterTimestamp;
@@ -58,6 +60,18 @@ pub(crate) enum TimestampsError {
     },
     #[error("the authority cannot be asked")]
     Client(#[from] TimestampClientError),
+}
+
+/// Why a kept reply is not handed out.
+#[derive(Debug, thiserror::Error)]
+enum Unsound {
+    #[error(transparent)]
+    NotOfTheSeal(#[from] TimestampError),
+    #[error(transparent)]
+    Changed(AuthorityError),
+    /// It may be of an authority of before, which somebody took out of the configuration.
+    #[error(transparent)]
+    Stranger(AuthorityError),
 }
 
 /// The timestamps of this server. Clones share them.
@@ -108,19 +122,23 @@ impl Timestamps {
         let reply = self.kept.read(size);
         let reply =
             reply.inspect_err(|error| tracing::error!(size, %error, "a kept timestamp cannot be read")).ok()??;
-        let sound = Timestamp::parse(&reply).and_then(|timestamp| {
-            timestamp.stamps(seal.to_string().as_bytes())?;
-            Ok(timestamp)
-        });
-        let timestamp =
-            sound.inspect_err(|error| tracing::error!(size, %error, "a kept timestamp was changed")).ok()?;
-        if let Some(authority) = self.asked.as_ref().and_then(|asked| asked.authority.as_ref())
-            && let Err(error) = timestamp.signed_by(authority)
-        {
-            tracing::error!(size, %error, "a kept timestamp was changed, or its authority is not in `certificate`");
-            return None;
+        let sound = self.check(&reply, seal);
+        let timestamp = sound.inspect_err(|error| tracing::error!(size, %error, "a kept timestamp is not handed out"));
+        Some((reply, timestamp.ok()?))
+    }
+
+    /// What a reply says, if it is a timestamp of this seal by a signer whom the configuration believes. Where that names no
+    /// certificate, the signature is not looked at, as it was not when the reply came.
+    fn check(&self, reply: &[u8], seal: &SignedNote) -> Result<Timestamp, Unsound> {
+        let timestamp = Timestamp::parse(reply)?;
+        timestamp.stamps(seal.to_string().as_bytes())?;
+        if let Some(authority) = self.asked.as_ref().and_then(|asked| asked.authority.as_ref()) {
+            timestamp.signed_by(authority).map_err(|error| match error {
+                AuthorityError::OtherContent | AuthorityError::BadSignature => Unsound::Changed(error),
+                _ => Unsound::Stranger(error),
+            })?;
         }
-        Some((reply, timestamp))
+        Ok(timestamp)
     }
 
     /// How far the authority has come; none where nobody is asked.

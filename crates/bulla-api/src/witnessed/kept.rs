@@ -4,18 +4,22 @@
 //! | size u64 | time_s u64 | signature 64 | zero 4 | crc32c u32 |     88 bytes, big-endian
 //! ```
 //! A line is appended with an fsync, so a crash leaves the last one whole, absent or torn; a torn one is cut off when
-//! the file is opened. Sizes grow, so one is found by halving and nothing is kept in memory.
+//! the file is opened. Sizes grow, so one is found by halving and nothing is kept in memory. A damaged line is
+//! blotted out with the one before it, or with size 0 if it is the first: all others stay where they are, and in order.
 
 use std::fs::{File, OpenOptions, create_dir_all};
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard};
 
 use bulla_sealing::{NoteSignature, VerifierKey};
 
 pub(super) struct Kept {
+    pub(super) path: PathBuf,
     file: File,
+    /// Held by whoever writes.
+    writing: Mutex<()>,
     /// What is durable of it. Held only to look at it or to replace it: nobody who reads waits for an fsync.
     lines: Mutex<Lines>,
 }
@@ -26,8 +30,9 @@ struct Lines {
     last_size: Option<u64>,
 }
 
-struct Line {
-    size: u64,
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Line {
+    pub(super) size: u64,
     /// The time, big-endian, and the signature: what a signature line carries.
     signature: [u8; SIGNATURE_BYTES],
 }
@@ -40,7 +45,8 @@ impl Kept {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         File::open(directory)?.sync_all()?;
         let bytes = file.metadata()?.len();
-        let kept = Kept { file, lines: Mutex::new(Lines { count: 0, last_size: None }) };
+        let lines = Mutex::new(Lines { count: 0, last_size: None });
+        let kept = Kept { path: path.to_owned(), file, writing: Mutex::default(), lines };
         let mut count = bytes / LINE_BYTES;
         count -= u64::from(count > 0 && kept.read(count - 1).is_err());
         if count * LINE_BYTES != bytes {
@@ -48,13 +54,13 @@ impl Kept {
             kept.file.sync_all()?;
         }
         if count > 0 {
-            *kept.lines() = Lines { count, last_size: Some(kept.read(count - 1)?.size) };
+            *kept.lines() = Lines::ending(count, &kept.read(count - 1)?);
         }
         Ok(kept)
     }
 
     /// Keeps the cosignature of a checkpoint of this size, durably. One of a size that is not above all others is
-    /// kept already, or came too late to be found. Only one task calls this.
+    /// kept already, or came too late to be found.
     pub(super) fn keep(&self, size: u64, line: &NoteSignature) -> io::Result<()> {
         self.keep_through(size, line, File::sync_data)
     }
@@ -68,6 +74,7 @@ impl Kept {
         let Ok(signature) = line.signature.as_slice().try_into() else {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "it is no cosignature/v1"));
         };
+        let _alone = self.writing.lock().expect(NO_PANIC);
         let Lines { count, last_size } = *self.lines();
         if last_size.is_some_and(|last| size <= last) {
             return Ok(());
@@ -91,15 +98,34 @@ impl Kept {
     /// The signature line of the witness with this key for a checkpoint of this size.
     pub(super) fn line(&self, key: &VerifierKey, size: u64) -> io::Result<Option<NoteSignature>> {
         let found = self.find(size)?.filter(|line| line.size == size);
-        Ok(found.map(|line| NoteSignature {
-            name: key.name.clone(),
-            key_id: key.key_id(),
-            signature: line.signature.to_vec(),
-        }))
+        Ok(found.map(|line| line.by(key)))
+    }
+
+    /// How many lines there are.
+    pub(super) fn count(&self) -> u64 {
+        self.lines().count
+    }
+
+    /// The line before that of this number, counted from 0. Before the first there is one of size 0.
+    pub(super) fn before(&self, number: u64) -> io::Result<Line> {
+        number.checked_sub(1).map_or(Ok(Line { size: 0, signature: [0; SIGNATURE_BYTES] }), |before| self.read(before))
+    }
+
+    /// Puts the line before it in the place of a damaged one, durably.
+    pub(super) fn blot_out(&self, number: u64) -> io::Result<()> {
+        let _alone = self.writing.lock().expect(NO_PANIC);
+        let before = self.before(number)?;
+        self.file.write_all_at(&before.encode(), number * LINE_BYTES)?;
+        self.file.sync_data()?;
+        let mut lines = self.lines();
+        if lines.count == number + 1 {
+            *lines = Lines::ending(lines.count, &before);
+        }
+        Ok(())
     }
 
     fn lines(&self) -> MutexGuard<'_, Lines> {
-        self.lines.lock().expect("nothing panics while it holds this")
+        self.lines.lock().expect(NO_PANIC)
     }
 
     /// The first line from this size on.
@@ -119,7 +145,7 @@ impl Kept {
         self.read(low).map(Some)
     }
 
-    fn read(&self, number: u64) -> io::Result<Line> {
+    pub(super) fn read(&self, number: u64) -> io::Result<Line> {
         let mut bytes = [0; LINE_BYTES as usize];
         self.file.read_exact_at(&mut bytes, number * LINE_BYTES)?;
         let size = u64::from_be_bytes(*bytes.first_chunk().expect("a line holds a size"));
@@ -132,7 +158,18 @@ impl Kept {
     }
 }
 
+impl Lines {
+    fn ending(count: u64, last: &Line) -> Lines {
+        Lines { count, last_size: Some(last.size).filter(|size| *size > 0) }
+    }
+}
+
 impl Line {
+    /// As it stands in a note, if the witness has this key.
+    pub(super) fn by(&self, key: &VerifierKey) -> NoteSignature {
+        NoteSignature { name: key.name.clone(), key_id: key.key_id(), signature: self.signature.to_vec() }
+    }
+
     fn encode(&self) -> [u8; LINE_BYTES as usize] {
         let mut bytes = [0; LINE_BYTES as usize];
         bytes[..8].copy_from_slice(&self.size.to_be_bytes());
@@ -144,7 +181,8 @@ impl Line {
 }
 
 const SIGNATURE_BYTES: usize = 72;
-const LINE_BYTES: u64 = 88;
+pub(super) const LINE_BYTES: u64 = 88;
+const NO_PANIC: &str = "nothing panics while it holds this";
 
 #[cfg(test)]
 mod tests {
@@ -201,9 +239,29 @@ mod tests {
             assert_eq!(kept.last_size(), Some(3));
             assert_eq!(std::fs::read(&path).unwrap(), good);
         }
-        let mut bad = good.clone();
-        bad[88 + 20] ^= 1;
-        std::fs::write(&path, bad).unwrap();
-        assert!(Kept::open(&path).unwrap().first_from(2).is_err());
+        for bit in 8 * 88..8 * 2 * 88 {
+            let mut bad = good.clone();
+            bad[bit / 8] ^= 1 << (bit % 8);
+            std::fs::write(&path, bad).unwrap();
+            assert!(Kept::open(&path).unwrap().first_from(2).is_err(), "bit {bit}");
+        }
+    }
+
+    #[test]
+    fn all_other_lines_are_found_when_some_were_blotted_out() {
+        let sizes = [3, 4, 9, 20];
+        for blotted in 0..1 << sizes.len() {
+            let (_directory, path) = kept_of(&sizes);
+            let kept = Kept::open(&path).unwrap();
+            let (gone, left): (Vec<u64>, Vec<u64>) = (0..4).partition(|number| blotted >> number & 1 == 1);
+            gone.into_iter().for_each(|number| kept.blot_out(number).unwrap());
+            let left: Vec<u64> = left.into_iter().map(|number| sizes[number as usize]).collect();
+            for kept in [kept, Kept::open(&path).unwrap()] {
+                assert_eq!(kept.last_size(), left.last().copied());
+                for from in 1..22 {
+                    assert_eq!(kept.first_from(from).unwrap(), left.iter().copied().find(|size| *size >= from));
+                }
+            }
+        }
     }
 }

@@ -19,6 +19,7 @@
 mod kept;
 mod push;
 mod recent;
+mod scrub;
 
 use std::fmt;
 use std::path::Path;

@@ -5,6 +5,8 @@ mod catching_up;
 mod damage;
 mod directory;
 mod erasing;
+#[path = "../../src/flipped.rs"]
+mod flipped;
 mod forged;
 mod log;
 mod newer_commit;

@@ -5,11 +5,13 @@ use std::path::Path;
 use bulla_ledger::Transfer;
 use bulla_sealing::{ConfigNode, Policy, RecoveredFrom, SigningKey};
 use bulla_storage::{
-    Answer, AttestOutcome, Batch, Closing, Identity, ReadOnlyStore, ReceiptAnswer, StorageError, Store, identity,
+    Answer, AttestOutcome, Batch, Closing, Identity, ReadOnlyStore, ReceiptAnswer, Remedy, StorageError, Store,
+    identity,
 };
 use tempfile::TempDir;
 use uuid::Uuid;
 
+use crate::flipped::flipped;
 use crate::node::{
     Node, asset_id, attestation, node_name, opening_items, options, party_id, plain, record_id, with_payload,
 };
@@ -200,4 +202,20 @@ fn a_directory_opens_only_once_its_blocks_are_there_and_only_those_that_its_keys
     drop(restore(home.path(), data.path(), &heir).unwrap());
     drop(open().unwrap());
     drop(restore(home.path(), data.path(), &heir).unwrap());
+}
+
+#[test]
+fn a_scrub_finds_every_flipped_bit_of_the_configurations_of_before() {
+    let (backup, _node) = backup();
+    let (heir, data) = (heir(backup.path(), 2), tempfile::tempdir().unwrap());
+    identity::create(data.path(), &heir).unwrap();
+    let store = restore(backup.path(), data.path(), &heir).unwrap();
+    let of_identity = || store.scrub().step(&store).unwrap().findings;
+    assert_eq!(of_identity(), []);
+    let path = data.path().join("identity/earlier.leaves");
+    for (at, bad) in flipped(&std::fs::read(&path).unwrap()) {
+        std::fs::write(&path, bad).unwrap();
+        let found = of_identity();
+        assert!(matches!(&found[..], [one] if one.remedy == Remedy::Operator), "byte {at}: {found:?}");
+    }
 }

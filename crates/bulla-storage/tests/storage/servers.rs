@@ -11,6 +11,7 @@ use bulla_storage::{
 };
 
 use crate::catching_up::{everything, fetch, replay_point};
+use crate::flipped::flipped;
 use crate::node::{Node, asset_id, attestation, identities, opening_items, options, party_id, plain, record_id};
 use crate::scrubbing::scrub;
 
@@ -308,8 +309,7 @@ fn a_scrub_finds_and_mends_what_is_kept_about_the_servers() {
     assert_eq!(scrub(&node, |_| {}), []);
     for name in ["configurations", "incarnations", "incarnations.again"] {
         let good = fs::read(node.file(name)).unwrap();
-        let flipped = (0..good.len()).step_by(17).map(|at| [&good[..at], &[good[at] ^ 1], &good[at + 1..]].concat());
-        for bad in flipped.chain([Vec::new(), good.repeat(2)]) {
+        for bad in flipped(&good).map(|(_, bad)| bad).chain([Vec::new(), good.repeat(2)]) {
             fs::write(node.file(name), bad).unwrap();
             let found = scrub(&node, |_| node.store().mend_servers().unwrap());
             assert!(

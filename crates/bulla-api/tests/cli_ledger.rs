@@ -199,3 +199,21 @@ async fn the_history_of_a_quantity_says_where_the_transfers_between_parties_are(
     assert!(!of_one.contains("--party") && of_one.contains("transfer 2.000"), "{of_one}");
     assert!(!history(&["tag:LAPTOP-0042"]).contains("--party"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn whoever_gets_a_certificate_is_told_that_a_payload_was_erased() {
+    let server = TestServer::start().await;
+    server.furnish().await;
+    let office = Office::of(server).await;
+    let note = serde_json::json!({"act": "amend", "asset": "tag:LAPTOP-0042", "payload": {"patient": "Ada"}});
+    let amended = office.server.post("/v1/transfers?wait=sealed", &note).await.recorded();
+    std::fs::write(office.server.data.path().join("policy.txt"), office.server.node.policy().to_text()).unwrap();
+    let told = || {
+        let got = office.run(&["certificate", "get", "tag:LAPTOP-0042", "--policy", "policy.txt"]);
+        assert!(got.status.success(), "{got:?}");
+        String::from_utf8(got.stderr).unwrap()
+    };
+    assert_eq!(told(), "");
+    office.succeed(&["record", "erase", amended["record_id"].as_str().unwrap(), "--reason", "she asked for it"]);
+    assert!(told().starts_with("the server says that the payload of 1 record was erased"), "{}", told());
+}

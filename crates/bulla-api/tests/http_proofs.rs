@@ -64,10 +64,10 @@ async fn a_client_is_shown_who_holds_what_and_that_nothing_else_is_there() {
 #[tokio::test]
 async fn a_certificate_says_everything_that_happened() {
     let (_server, http, client) = office().await;
-    let (_, laptop) = client.certificate(&named("tag:LAPTOP-0042"), None).await.unwrap();
+    let laptop = client.certificate(&named("tag:LAPTOP-0042"), None).await.unwrap().proven;
     assert_eq!(laptop.custody.records.len(), 2);
     assert!(laptop.to_string().contains(": registered for "), "{laptop}");
-    let (_, copper) = client.certificate(&named("copper"), Some(&named("central stores"))).await.unwrap();
+    let copper = client.certificate(&named("copper"), Some(&named("central stores"))).await.unwrap().proven;
     assert_eq!(copper.custody.records.len(), 2);
     let refused = client.certificate(&named("tag:NOWHERE"), None).await;
     assert!(matches!(refused, Err(ClientError::Refused(problem)) if problem.code == "unknown_asset"));
@@ -83,7 +83,8 @@ async fn with_more_records_than_a_certificate_holds_it_comes_in_parts_and_nothin
         let batch = BatchRequest { atomic: true, transfers: vec![issue.clone(); 5_010] };
         client.submit_batch(batch, Stage::Sealed).await.unwrap();
     }
-    let (text, proven) = client.certificate(&named("copper"), Some(&named("workshop"))).await.unwrap();
+    let bulla_client::GivenCertificate { text, proven, .. } =
+        client.certificate(&named("copper"), Some(&named("workshop"))).await.unwrap();
     assert_eq!((proven.custody.records.len(), text.matches("bulla/certificate@v1\n").count()), (10_021, 2));
     let again = verify_certificate(text.as_bytes(), &server.node.policy()).unwrap();
     assert_eq!(again, proven);
@@ -119,7 +120,7 @@ async fn every_bit_of_a_proof_and_of_a_certificate_counts() {
         let other = AssetId::from_bytes([7; 16]);
         assert!(verify_asset_proof(text.as_bytes(), policy, other, None).is_err());
     }
-    let (text, _) = client.certificate(&laptop, None).await.unwrap();
+    let text = client.certificate(&laptop, None).await.unwrap().text;
     for changed in flips(&text) {
         assert!(verify_certificate(&changed, policy).is_err(), "{}", String::from_utf8_lossy(&changed));
     }

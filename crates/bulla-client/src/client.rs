@@ -15,6 +15,7 @@ use std::time::Duration;
 use bulla_sealing::Policy;
 
 pub use self::prove::{GivenPromise, ProvenCheckpoint, ProvenRecord};
+pub use self::prove_asset::GivenCertificate;
 use self::seen::Seen;
 pub use self::stamp::ProvenTimestamp;
 use crate::ClientError;

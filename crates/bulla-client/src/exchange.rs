@@ -44,6 +44,8 @@ pub(crate) struct Answer {
     pub(crate) endpoint: Url,
     pub(crate) status: u16,
     pub(crate) body: Bytes,
+    /// The header `Bulla-Payload`.
+    pub(crate) of_payloads: Option<String>,
 }
 
 /// Why no attempt gave anything.
@@ -213,8 +215,10 @@ impl Exchange {
             .get(RETRY_AFTER)
             .and_then(|value| value.to_str().ok()?.parse().ok())
             .map(Duration::from_secs);
-        let location = response.headers().get(LOCATION).and_then(|value| Some(value.to_str().ok()?.to_owned()));
-        let mut answer = Answer { endpoint: endpoint.clone(), status: status.as_u16(), body: Bytes::new() };
+        let header = |name: &str| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
+        let (location, of_payloads) = (header(LOCATION.as_str()), header("bulla-payload"));
+        let mut answer =
+            Answer { endpoint: endpoint.clone(), status: status.as_u16(), body: Bytes::new(), of_payloads };
         let mut body = BytesMut::new();
         while let Some(piece) = response.chunk().await.map_err(unreachable)? {
             body.extend_from_slice(&piece);

@@ -36,7 +36,9 @@ pub use answers::{BatchAnswer, ItemAnswer, Recorded, Stage, WaitQuery};
 pub use audit::{AuditError, SealedTiles};
 pub use backup::{BackupView, BlockFileQuery};
 pub use binary::{ANSWERS_MEDIA_TYPE, CompactAnswer, CompactError, TRANSFERS_MEDIA_TYPE};
-pub use client::{Client, ClientOptions, GivenPromise, ProvenCheckpoint, ProvenRecord, ProvenTimestamp};
+pub use client::{
+    Client, ClientOptions, GivenCertificate, GivenPromise, ProvenCheckpoint, ProvenRecord, ProvenTimestamp,
+};
 pub use cluster::{
     BlockView, ClusterView, ErasingView, HealthView, LaterCheckpoint, Leader, MemberView, OtherRootView,
     OtherServerView, ProgressView, QuarantineView, Role, ServerChange, TableStage, TableView, TimestampView,

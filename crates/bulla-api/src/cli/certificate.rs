@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use bulla_client::{ClientError, Named, ProvenCustody, Time, check_party, verify_certificate};
+use bulla_client::{ClientError, GivenCertificate, Named, ProvenCustody, Time, check_party, verify_certificate};
 use bulla_ledger::{State, lookup_keys};
 use bulla_sealing::{Policy, VerifiedStates};
 use clap::Subcommand;
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::asset_proof::{Asked, asked};
 use super::exit::proves_nothing;
-use super::print::print_document;
+use super::print::{count, print_document};
 use super::receipt::record_json;
 use super::{Exit, Failure, Printer, Servers};
 
@@ -45,7 +45,14 @@ impl CertificateCommand {
         match self {
             CertificateCommand::Get { asset, party, out } => {
                 let client = servers.client()?;
-                let (text, proven) = client.certificate(&asset, party.as_ref()).await.map_err(not_sealed)?;
+                let GivenCertificate { text, proven, payloads_erased } =
+                    client.certificate(&asset, party.as_ref()).await.map_err(not_sealed)?;
+                if payloads_erased > 0 {
+                    eprintln!(
+                        "the server says that the payload of {} was erased; `bulla receipt get` of a record names its notice",
+                        count(payloads_erased, "record")
+                    );
+                }
                 match out {
                     None if printer.json() => {
                         let mut facts = facts(&proven);

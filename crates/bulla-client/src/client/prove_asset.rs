@@ -7,6 +7,17 @@ use serde::Serialize;
 use super::Client;
 use crate::{ClientError, CustodyProofError, Named, ProvenAsset, ProvenCustody, check_party, verify_asset_proof};
 
+/// A certificate that a server gave, verified.
+#[derive(Debug, Clone)]
+pub struct GivenCertificate {
+    /// What anybody can verify.
+    pub text: String,
+    /// What it proves.
+    pub proven: ProvenCustody,
+    /// Of how many of its records the payload was erased. That is the server's word: the receipts of the notices prove it.
+    pub payloads_erased: u64,
+}
+
 impl Client {
     /// What is so of an asset as of the last sealed block that the server has, with the text that proves it: of a unique asset
     /// itself, or of the units of a quantity asset that `party` has, or, without a party, that are outstanding. That there is
@@ -36,19 +47,20 @@ impl Client {
     /// [`ClientError::NoPolicy`] before anything is sent; [`ClientError::Certificate`] when it does not prove;
     /// [`ClientError::SomethingElse`] when it is of another asset or party; [`ClientError::NotCounted`] when a party is named and
     /// the asset is unique.
-    pub async fn certificate(
-        &self,
-        asset: &Named,
-        party: Option<&Named>,
-    ) -> Result<(String, ProvenCustody), ClientError> {
+    pub async fn certificate(&self, asset: &Named, party: Option<&Named>) -> Result<GivenCertificate, ClientError> {
         let policy = self.policy.as_ref().ok_or(ClientError::NoPolicy)?;
         let (asset_id, party_id) = ids(policy, asset, party)?;
         let path = ["v1", "assets", &asset.to_string(), "certificate"];
         let mut query = CertificateQuery { party: party.cloned(), before: None };
         let (mut text, mut parts, mut earlier) = (String::new(), Vec::new(), None);
+        let mut payloads_erased = 0_u64;
         // A long one comes in parts. Each must go on from the one before, so there is an end to what can come.
         loop {
-            let part = self.text(&path, &query).await?;
+            let answer = self.exchange.send(&path, |http, url| http.get(url).query(&query)).await?;
+            let erased =
+                answer.of_payloads.as_ref().and_then(|said| said.strip_prefix("erased; records=")?.parse().ok());
+            payloads_erased = payloads_erased.saturating_add(erased.unwrap_or(0));
+            let part = answer.text()?;
             let certificate = Certificate::parse(part.as_bytes()).map_err(CertificateError::from);
             let certificate = certificate.map_err(CustodyProofError::from)?;
             let verified = certificate.verify(policy).map_err(CustodyProofError::from)?;
@@ -74,7 +86,7 @@ impl Client {
             State::Position(position) => position.party_id == party_id.unwrap_or(PartyId::NIL),
         };
         match state.asset_id() == asset_id && is_of_party {
-            true => Ok((text, proven)),
+            true => Ok(GivenCertificate { text, proven, payloads_erased }),
             false => Err(ClientError::SomethingElse {
                 asked: format!("asset {asset_id}"),
                 answered: format!("asset {} and the position of {}", state.asset_id(), state.chain()),

@@ -217,9 +217,10 @@ async fn a_scrub_sets_a_damaged_timestamp_aside_and_leaves_that_of_a_stranger_to
     let scrubbed = cluster.scrubbed(1).await;
     assert_eq!((scrubbed.found, scrubbed.healed), (1, 1), "{scrubbed:?}");
     assert_eq!(std::fs::read(path.with_extension("damaged")).unwrap(), other_signature);
-    until("both are incidents, and over", async || {
+    until("it is an incident, and over", async || {
         let told = cluster.succeed(&["cluster", "incidents"]).await;
-        (told.contains("evidence_damaged") && told.contains("set aside")).then_some(())
+        (told.contains("evidence_damaged") && told.contains("not of the authority's signer") && !told.contains("OPEN"))
+            .then_some(())
     })
     .await;
 

@@ -244,13 +244,14 @@ async fn proofs_certificates_and_blocks_satisfy_those_who_demand_both_witnesses(
 async fn a_scrub_blots_out_cosignatures_that_are_damaged_or_forged_and_receipts_have_later_ones() {
     let witnessed = Witnessed::start(1).await;
     let (both, mut records) = (witnessed.demanding(2), Vec::new());
-    for name in ["Central stores", "Ada Byron", "Grace Hopper"] {
+    for name in ["Central stores", "Ada Byron", "Grace Hopper", "Workshop"] {
         records.push(enroll(&witnessed.cluster.client(), name).await);
         witnessed.receipt(1, records[records.len() - 1], &both).await;
     }
     assert_eq!(witnessed.cluster.scrubbed(1).await.found, 0);
 
-    let kept = File::options().read(true).write(true).open(witnessed.kept(1, &witnessed.witnesses[0])).unwrap();
+    let path = witnessed.kept(1, &witnessed.witnesses[0]);
+    let kept = File::options().read(true).write(true).open(&path).unwrap();
     let change = |number: u64, change: fn(&mut [u8; 88])| {
         let mut line = [0; 88];
         kept.read_exact_at(&mut line, 88 * number).unwrap();
@@ -263,12 +264,19 @@ async fn a_scrub_blots_out_cosignatures_that_are_damaged_or_forged_and_receipts_
         line[84..].copy_from_slice(&fits.to_be_bytes());
     }
     change(0, |line| line[20] ^= 1);
-    change(1, |line| forge(line, 0));
     change(2, |line| forge(line, 20));
     let scrubbed = witnessed.cluster.scrubbed(1).await;
-    assert_eq!((scrubbed.found, scrubbed.healed), (3, 3), "{scrubbed:?}");
+    assert_eq!((scrubbed.found, scrubbed.healed), (1, 1), "{scrubbed:?}");
+    assert_eq!(std::fs::read(path.with_extension("damaged")).unwrap().len(), 2 * 88);
     for record_id in records {
         witnessed.receipt(1, record_id, &both).await;
     }
-    assert_eq!(witnessed.cluster.scrubbed(1).await.found, 3, "nothing is found twice");
+    assert_eq!(witnessed.cluster.scrubbed(1).await.found, 1, "nothing is found twice");
+
+    // As it would be if the ledger had been rolled back.
+    change(3, |line| forge(line, 0));
+    let beyond = std::fs::read(&path).unwrap()[3 * 88..4 * 88].to_vec();
+    let scrubbed = witnessed.cluster.scrubbed(1).await;
+    assert!(matches!(&scrubbed.damaged[..], [one] if one.waits_for.contains("rolled back")), "{scrubbed:?}");
+    assert_eq!(std::fs::read(&path).unwrap()[3 * 88..4 * 88], beyond);
 }

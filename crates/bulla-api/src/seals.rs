@@ -28,7 +28,7 @@ impl Seal {
 /// What a ledger has at the size that a timestamp or a cosignature is kept for.
 pub(crate) enum SealAt {
     Sealed(SignedNote),
-    /// No block ends there, so nobody was ever shown such a checkpoint.
+    /// No block ends there. Either what is kept was forged, or the ledger was rolled back: then it is the proof of that.
     NoBlock,
     /// The seal is still to be replayed or fetched, or cannot be read: that is not the fault of what is kept.
     NotKnown,
@@ -72,3 +72,7 @@ pub(crate) fn pause(failures: u32, longest: Duration) -> Duration {
 
 const LOOK_AGAIN: Duration = Duration::from_secs(5);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
+
+/// What is to be done about a timestamp or cosignature of a size at which no block ends.
+pub(crate) const OF_NO_BLOCK: &str = "a person: the ledger may have been rolled back, so keep a copy of this, and run `bulla verify` \
+    against the other servers; if all is well there, move the file away while this server is stopped";

@@ -214,6 +214,13 @@ async fn whoever_gets_a_certificate_is_told_that_a_payload_was_erased() {
         String::from_utf8(got.stderr).unwrap()
     };
     assert_eq!(told(), "");
-    office.succeed(&["record", "erase", amended["record_id"].as_str().unwrap(), "--reason", "she asked for it"]);
+    office.succeed(&[
+        "record",
+        "erase",
+        amended["record_id"].as_str().unwrap(),
+        "--reason",
+        "she asked for it",
+        "--yes",
+    ]);
     assert!(told().starts_with("the server says that the payload of 1 record was erased"), "{}", told());
 }

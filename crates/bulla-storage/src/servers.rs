@@ -269,6 +269,16 @@ mod tests {
     use bulla_sealing::{Checkpoint, Hash, LogSigner, SigningKey, cosign, signed_checkpoint};
 
     use super::*;
+    use crate::flipped::flipped;
+
+    #[test]
+    fn every_flipped_bit_of_what_is_kept_is_noticed() {
+        let public = |seed| SigningKey::from_bytes(&[seed; 32]).verifying_key().to_bytes();
+        let node = ConfigNode { name: "node-1".into(), public_key: public(1) };
+        let good = kept(&[ConfigLeaf::genesis("ledger.example", public(9), vec![node]).unwrap()]);
+        assert!(is_whole(&good));
+        flipped(&good).for_each(|(at, bad)| assert!(!is_whole(&bad), "byte {at}"));
+    }
 
     #[test]
     fn nobody_seals_what_came_after_their_time() {

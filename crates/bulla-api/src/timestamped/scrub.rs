@@ -2,10 +2,12 @@
 //!
 //! No peer has it, and the authority does not sign a time that is past. But a timestamp covers all that was sealed before it.
 
+use std::io::ErrorKind;
+
 use bulla_node::{Annex, Finding, Ledger, Remedy, ScrubStep, forget_pages};
 
 use super::{Timestamps, Unsound};
-use crate::seals::SealAt;
+use crate::seals::{OF_NO_BLOCK, SealAt};
 
 /// A place is the size of a checkpoint.
 impl Annex for Timestamps {
@@ -17,9 +19,10 @@ impl Annex for Timestamps {
         let bytes = reply.as_ref().map_or(0, Vec::len) as u64;
         let damaged = |detail: String| Some((detail, self.set_aside(size)));
         let found = match (reply, SealAt::size(ledger, size)) {
-            (Err(error), _) => damaged(error.to_string()),
+            (Err(error), _) if error.kind() == ErrorKind::NotFound => damaged(error.to_string()),
+            (Err(error), _) => Some((error.to_string(), Err("a pass in which it can be read".to_owned()))),
             (Ok(_), SealAt::NotKnown) => None,
-            (Ok(_), SealAt::NoBlock) => damaged(format!("no block ends with leaf {size}")),
+            (Ok(_), SealAt::NoBlock) => Some((format!("no block ends with leaf {size}"), Err(OF_NO_BLOCK.to_owned()))),
             (Ok(reply), SealAt::Sealed(seal)) => match self.check(&reply, &seal) {
                 Ok(_) => None,
                 Err(error @ Unsound::Stranger(_)) => Some((error.to_string(), Err(OF_A_STRANGER.to_owned()))),

@@ -8,7 +8,7 @@
 //! blotted out with the one before it, or with size 0 if it is the first: all others stay where they are, and in order.
 
 use std::fs::{File, OpenOptions, create_dir_all};
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard};
@@ -53,9 +53,7 @@ impl Kept {
             kept.file.set_len(count * LINE_BYTES)?;
             kept.file.sync_all()?;
         }
-        if count > 0 {
-            *kept.lines() = Lines::ending(count, &kept.read(count - 1)?);
-        }
+        *kept.lines() = kept.ending(count);
         Ok(kept)
     }
 
@@ -111,17 +109,29 @@ impl Kept {
         number.checked_sub(1).map_or(Ok(Line { size: 0, signature: [0; SIGNATURE_BYTES] }), |before| self.read(before))
     }
 
-    /// Puts the line before it in the place of a damaged one, durably.
-    pub(super) fn blot_out(&self, number: u64) -> io::Result<()> {
+    /// Puts the line before it in the place of each damaged one, durably; lowest first. Their bytes go to `<file>.damaged`.
+    pub(super) fn blot_out(&self, numbers: impl Iterator<Item = u64> + Clone) -> io::Result<()> {
         let _alone = self.writing.lock().expect(NO_PANIC);
-        let before = self.before(number)?;
-        self.file.write_all_at(&before.encode(), number * LINE_BYTES)?;
-        self.file.sync_data()?;
-        let mut lines = self.lines();
-        if lines.count == number + 1 {
-            *lines = Lines::ending(lines.count, &before);
+        let mut aside = OpenOptions::new().append(true).create(true).open(self.path.with_extension("damaged"))?;
+        for number in numbers.clone() {
+            let mut bytes = [0; LINE_BYTES as usize];
+            let _zeros_behind_its_end = self.file.read_at(&mut bytes, number * LINE_BYTES)?;
+            aside.write_all(&bytes)?;
         }
+        aside.sync_data()?;
+        for number in numbers {
+            self.file.write_all_at(&self.before(number)?.encode(), number * LINE_BYTES)?;
+        }
+        self.file.sync_data()?;
+        let lines = self.ending(self.count());
+        *self.lines() = lines;
         Ok(())
+    }
+
+    /// So many lines, of which the last ones may be damaged.
+    fn ending(&self, count: u64) -> Lines {
+        let last = (0..count).rev().find_map(|number| self.read(number).ok());
+        Lines { count, last_size: last.map(|line| line.size).filter(|size| *size > 0) }
     }
 
     fn lines(&self) -> MutexGuard<'_, Lines> {
@@ -155,12 +165,6 @@ impl Kept {
             true => Ok(line),
             false => Err(io::Error::new(io::ErrorKind::InvalidData, format!("line {} is damaged", number + 1))),
         }
-    }
-}
-
-impl Lines {
-    fn ending(count: u64, last: &Line) -> Lines {
-        Lines { count, last_size: Some(last.size).filter(|size| *size > 0) }
     }
 }
 
@@ -239,6 +243,8 @@ mod tests {
             assert_eq!(kept.last_size(), Some(3));
             assert_eq!(std::fs::read(&path).unwrap(), good);
         }
+        std::fs::write(&path, [&good[..88], &[0; 2 * 88]].concat()).unwrap();
+        assert_eq!(Kept::open(&path).unwrap().last_size(), Some(1), "a bad last page keeps no server from starting");
         for bit in 8 * 88..8 * 2 * 88 {
             let mut bad = good.clone();
             bad[bit / 8] ^= 1 << (bit % 8);
@@ -254,7 +260,7 @@ mod tests {
             let (_directory, path) = kept_of(&sizes);
             let kept = Kept::open(&path).unwrap();
             let (gone, left): (Vec<u64>, Vec<u64>) = (0..4).partition(|number| blotted >> number & 1 == 1);
-            gone.into_iter().for_each(|number| kept.blot_out(number).unwrap());
+            kept.blot_out(gone.into_iter()).unwrap();
             let left: Vec<u64> = left.into_iter().map(|number| sizes[number as usize]).collect();
             for kept in [kept, Kept::open(&path).unwrap()] {
                 assert_eq!(kept.last_size(), left.last().copied());

@@ -309,7 +309,7 @@ fn a_scrub_finds_and_mends_what_is_kept_about_the_servers() {
     assert_eq!(scrub(&node, |_| {}), []);
     for name in ["configurations", "incarnations", "incarnations.again"] {
         let good = fs::read(node.file(name)).unwrap();
-        for bad in flipped(&good).map(|(_, bad)| bad).chain([Vec::new(), good.repeat(2)]) {
+        for bad in flipped(&good).step_by(137).map(|(_, bad)| bad).chain([Vec::new(), good.repeat(2)]) {
             fs::write(node.file(name), bad).unwrap();
             let found = scrub(&node, |_| node.store().mend_servers().unwrap());
             assert!(

@@ -7,13 +7,13 @@ use std::time::SystemTime;
 
 use bulla_consensus::{LocalNetwork, Member, NodeId, Workers};
 use bulla_ledger::Transfer;
+use bulla_simulation::disk::contents::Contents;
+use bulla_simulation::disk::{MemoryDisk, Trouble, store_options};
+use bulla_simulation::settings::settings;
+use bulla_simulation::voters::identities;
 use bulla_storage::disk::{Access, Disk};
 use bulla_storage::{Batch, QuarantineReason, Store, StoreOptions, identity};
-use bulla_tests::disk::contents::Contents;
-use bulla_tests::disk::{MemoryDisk, Trouble, store_options};
 use bulla_tests::embedded::{party, plain, record_id, until};
-use bulla_tests::simulation::settings::settings;
-use bulla_tests::voters::identities;
 
 const HOME: &str = "/data";
 

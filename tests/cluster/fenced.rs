@@ -168,7 +168,7 @@ async fn a_damaged_list_of_starts_does_not_make_a_server_an_old_copy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_two_processes_that_run_as_one_server_the_second_is_refused() {
+async fn of_two_processes_that_run_as_one_server_the_second_is_refused_and_told_of() {
     let (mut cluster, leader, [server, _]) = furnished().await;
     let (data, copied) = (cluster.data_dir(server), cluster.data_dir(server).with_extension("copy"));
     cluster.stop_node(server).await;
@@ -179,6 +179,13 @@ async fn of_two_processes_that_run_as_one_server_the_second_is_refused() {
     let second = cluster.open_node(server, copied).await;
     let quarantine = quarantine(&second, "stop one of the two").await;
     assert!(quarantine.reason.contains("another process"), "{}", quarantine.reason);
+    healed(&cluster, "server_doubled", server).await;
+    assert_eq!(cluster.node(leader).doubles_refused(), 1);
+    assert_eq!(
+        cluster.node(leader).ledger().incident_count().unwrap(),
+        (1, 0),
+        "whoever tells of it, and however often"
+    );
     hand_over(&cluster, leader, 2).await;
     assert_eq!(cluster.node(server).quarantine(), None, "the first goes on");
     second.shutdown().await;

@@ -49,6 +49,8 @@ async fn an_operator_adds_a_server_and_removes_another_while_the_others_go_on() 
 
     cluster.succeed(&["party", "add", "Ada Byron"]).await;
     let status = cluster.succeed(&["cluster", "status"]).await;
+    let acts = cluster.succeed(&["cluster", "incidents"]).await;
+    assert!(acts.contains("asked that it be added") && acts.contains("asked that it be removed"), "{acts}");
     assert!(!status.contains("node-1") && status.contains("node-4"), "{status}");
     let policy = cluster.succeed(&["policy"]).await;
     std::fs::write(cluster.directory().join("policy.txt"), policy).unwrap();

@@ -7,6 +7,7 @@ pub mod peer;
 pub mod ports;
 
 mod access;
+mod administered;
 mod bench;
 mod cli;
 mod demo;

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::access::{Access, end_of};
+use crate::administered::follow_tokens;
 use crate::cli::{Failure, chain};
 use crate::http::{HttpServer, router_with};
 use crate::keygen::{check_private, load_peer_security};
@@ -29,8 +30,8 @@ pub(crate) struct Server {
     http: HttpServer,
     scheme: &'static str,
     peers: Peers,
-    /// Those who show to witnesses and authorities what is sealed.
-    following: [JoinSet<()>; 2],
+    /// Those who show to witnesses and authorities what is sealed, and who has changes of the tokens recorded.
+    following: [JoinSet<()>; 3],
 }
 
 impl Server {
@@ -51,7 +52,7 @@ impl Server {
         let timestamps = Timestamps::open(config.timestamp.as_ref(), &me.data).map_err(|error| failed(&error))?;
         node.add_annex(Arc::new(witnesses.clone()));
         node.add_annex(Arc::new(timestamps.clone()));
-        let following = [witnesses.follow(&node), timestamps.follow(&node)];
+        let following = [witnesses.follow(&node), timestamps.follow(&node), follow_tokens(&node, &access)];
         let router = router_with(node.clone(), witnesses, timestamps, access.clone());
         let http = HttpServer::serve_router(router, config.limits.clone(), access, http.listen()?)
             .map_err(|error| Failure::caused("cannot serve HTTP", &error))?;

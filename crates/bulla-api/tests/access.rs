@@ -123,6 +123,29 @@ fn whoever_has_a_token_and_the_authority_is_served_over_tls_until_the_token_is_r
     ledger.succeed(&with("policy"));
 }
 
+#[tokio::test]
+async fn whom_a_server_lets_in_is_recorded_once_for_each_change() {
+    let ledger = Ledger::new(|_| {});
+    ledger.prepare();
+    ledger.succeed("token create ada --role admin --out ada.token");
+    let recorded = async |server: &Running, last: &str| {
+        let list = format!("cluster incidents --url {} --ca keys/ca.crt --token-file ada.token", server.url);
+        let until_it_is = async {
+            let mut looks = tokio::time::interval(Duration::from_millis(50));
+            while !ledger.succeed(&list).contains(last) {
+                looks.tick().await;
+                tokio::task::yield_now().await;
+            }
+            ledger.succeed(&list).matches("these tokens are known").count()
+        };
+        tokio::time::timeout(Duration::from_secs(60), until_it_is).await.expect(last)
+    };
+    assert_eq!(recorded(&ledger.start(), "known: ada (admin, until ").await, 1);
+    let again = ledger.start();
+    ledger.succeed("token create grace --role reader");
+    assert_eq!(recorded(&again, "known: grace (reader, until ").await, 2);
+}
+
 #[test]
 fn a_server_that_others_can_reach_does_not_start_without_tokens_and_a_certificate() {
     let ledger = Ledger::new(|config| {

@@ -231,7 +231,7 @@ pub struct ErasedView {
     pub time: Time,
 }
 
-/// Something that went wrong with a server's copy of the ledger.
+/// Something that went wrong with a server or its copy of the ledger, or that an operator did.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct IncidentView {
     /// Whether it is not over yet.

@@ -9,6 +9,7 @@ use bulla_storage::{Incarnation, SealingStatus, Store};
 
 use crate::consensus::Consensus;
 use crate::fence::{Claim, Fence, MAY_BE_OLD, Purpose};
+use crate::incident::IncidentReport;
 use crate::log_store::LogEnd;
 use crate::settings::Settings;
 use crate::transport::NodeId;
@@ -64,6 +65,7 @@ impl Doorkeeper {
     /// whether it would be let in.
     pub(crate) async fn answer(self, from: NodeId, claimed: Incarnation, purpose: Purpose) -> Admission {
         if self.fence.known().get(&from) != Some(&claimed) && self.another_answers_as(from, &claimed).await {
+            self.tell_of_double(from, &claimed);
             return Admission::Doubled;
         }
         let workers = self.settings.workers.clone();
@@ -92,6 +94,20 @@ impl Doorkeeper {
                 answered.is_ok_and(|answers| answers.run_id != claimed.run_id)
             }
             Err(_nobody) => false,
+        }
+    }
+
+    /// The second process has the keys of a server, and nobody may be looking at its log.
+    fn tell_of_double(&self, from: NodeId, claimed: &Incarnation) {
+        if !self.fence.refuse_double(claimed) {
+            return;
+        }
+        let server = self.settings.name_of(from).unwrap_or("a server");
+        tracing::error!(server, "a second process runs as this server and is refused; find it, and stop it");
+        if let Some(run) = &self.run {
+            let what =
+                format!("a process asked to be let in as {server} while another one answered as it, and was refused");
+            run.report_incident(IncidentReport::over("server_doubled", server, claimed.run_id.as_bytes(), what));
         }
     }
 

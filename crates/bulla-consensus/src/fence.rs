@@ -45,6 +45,8 @@ pub(crate) struct Fence {
     /// Held while `known` changes, on the disk first.
     changing: Mutex<()>,
     standing: watch::Sender<Standing>,
+    /// How many processes were refused as second ones, and the last of them.
+    doubles: Mutex<(u64, Option<Uuid>)>,
 }
 
 /// What this server is to the others.
@@ -140,6 +142,7 @@ impl Fence {
             mine: RwLock::new(mine),
             known: RwLock::new(known),
             changing: Mutex::default(),
+            doubles: Mutex::default(),
             standing: watch::Sender::new(if is_let_in { Standing::LetIn } else { Standing::Asking }),
         })
     }
@@ -203,6 +206,18 @@ impl Fence {
             })?;
         }
         Ok(claim)
+    }
+
+    /// Counts a process that runs as a server which runs already; false when it was the last one too.
+    pub(crate) fn refuse_double(&self, claimed: &Incarnation) -> bool {
+        let (count, last) = &mut *self.doubles.lock().expect(NO_PANIC);
+        let is_new = last.replace(claimed.run_id) != Some(claimed.run_id);
+        *count += u64::from(is_new);
+        is_new
+    }
+
+    pub(crate) fn doubles_refused(&self) -> u64 {
+        self.doubles.lock().expect(NO_PANIC).0
     }
 
     /// Takes over what another server knows of third ones, where that is newer.

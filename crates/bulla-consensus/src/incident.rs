@@ -1,4 +1,4 @@
-//! Incidents: what went wrong with a server's copy, and that it was put right, as records of the ledger itself.
+//! Incidents: what went wrong with a server or was done to it, and that it is over, as records of the ledger itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use bulla_ledger::{
     Act, Payload, Record, RecordId, Rejection, Transfer, incident_closed_id, incident_id, incident_next_id,
 };
+use bulla_sealing::leaf_hash;
 use bulla_storage::{Answer, Batch, Entry, Item, StorageError};
 use serde_json::json;
 use tokio::sync::mpsc;
@@ -18,7 +19,7 @@ use crate::engine::Engine;
 /// How long to wait before a report that the ledger has not decided on is sent again.
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// Something that is wrong with a server's copy of the ledger.
+/// Something that is wrong with a server or its copy of the ledger, or that an operator did.
 ///
 /// Two reports are of the same thing, and make one record, when they agree in `incident`, `server`, `height` and `found`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,11 +38,17 @@ pub struct IncidentReport {
     pub what: String,
     /// What proves it, where something does: signed attestations as notes, with an empty line between them.
     pub evidence: Option<String>,
-    /// Whether it is put right already.
+    /// Whether it is over already. Then it is opened and closed at once, and wakes nobody up.
     pub healed: bool,
 }
 
 impl IncidentReport {
+    /// Something that is over as soon as it has happened. Two with the same word, server and `occasion` make one record.
+    pub fn over(incident: &str, server: &str, occasion: &[u8], what: String) -> IncidentReport {
+        let (incident, server, found) = (incident.to_owned(), server.to_owned(), leaf_hash(occasion).0);
+        IncidentReport { incident, server, height: None, leaf_index: None, found, what, evidence: None, healed: true }
+    }
+
     /// The record id under which it is reported, by whichever server.
     pub fn record_id(&self, ledger: Uuid) -> RecordId {
         incident_id(ledger, &self.incident, &self.server, self.height.unwrap_or(u64::MAX), &self.found)
@@ -70,7 +77,11 @@ impl Engine {
     /// Has an incident recorded, by whoever leads and as soon as somebody does. Does not wait for that. Reports that are
     /// not recorded when the node stops are lost; whoever finds the same thing again reports it again.
     pub(crate) fn report_incident(&self, report: IncidentReport) {
-        tracing::error!(incident = report.incident, server = report.server, height = report.height, "an incident");
+        let IncidentReport { incident, server, height, what, .. } = &report;
+        match report.healed {
+            true => tracing::info!(incident, server, what, "an incident, which is over"),
+            false => tracing::error!(incident, server, height, "an incident"),
+        }
         self.notice(Notice::Opened(report));
     }
 
@@ -105,6 +116,19 @@ impl Engine {
             record_id = incident_next_id(record_id);
         }
         Ok(record_id)
+    }
+
+    /// The requests that record a notice, all or none; none where what is over was recorded before.
+    fn items(&self, notice: &Notice) -> Result<Vec<Item>, String> {
+        let mut items = vec![self.item(notice)?];
+        if let Notice::Opened(report @ IncidentReport { healed: true, .. }) = notice {
+            if self.is_incident(items[0].transfer.record_id) {
+                return Ok(Vec::new());
+            }
+            let opened = report.record_id(self.store.identity().genesis.ledger_id);
+            items.push(self.item(&Notice::Closed { opened, what: "it was over when it was reported".into() })?);
+        }
+        Ok(items)
     }
 
     /// The request that records a notice, under a fresh salt.
@@ -169,16 +193,17 @@ pub(crate) async fn record_notices(node: Consensus, mut notices: mpsc::Unbounded
 /// Whether the ledger has decided. A rejection is a decision too: another server was quicker, and said the same in other
 /// words. Only if the record id was taken for something else, or for what this server has not heard of yet, it is not.
 async fn record(node: &Consensus, notice: &Notice) -> bool {
-    let item = match node.engine.item(notice) {
-        Ok(item) => item,
+    let items = match node.engine.items(notice) {
+        Ok(items) if items.is_empty() => return true,
+        Ok(items) => items,
         Err(error) => {
             tracing::warn!(%error, "the report of an incident is not written");
             return false;
         }
     };
-    let record_id = item.transfer.record_id;
-    match node.submit(Batch { atomic: false, items: vec![item] }).await {
-        Ok(answers) if is_taken(&answers) && !node.engine.is_incident(record_id) => false,
+    let record_id = items[0].transfer.record_id;
+    match node.submit(Batch { atomic: items.len() > 1, items }).await {
+        Ok(answers) if answers.iter().any(is_taken) && !node.engine.is_incident(record_id) => false,
         Ok(answers) => {
             tracing::info!(?answers, "an incident is recorded");
             true
@@ -190,8 +215,8 @@ async fn record(node: &Consensus, notice: &Notice) -> bool {
     }
 }
 
-fn is_taken(answers: &[Answer]) -> bool {
-    matches!(answers, [Answer::Rejected { rejection: Rejection::ExistsWithDifferentContent(_) }])
+fn is_taken(answer: &Answer) -> bool {
+    matches!(answer, Answer::Rejected { rejection: Rejection::ExistsWithDifferentContent(_) })
 }
 
 #[cfg(test)]

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bulla_sealing::leaf_hash;
 use tokio::time::sleep;
 
 use crate::engine::Engine;
@@ -91,18 +90,10 @@ impl Engine {
 
     fn report_lost_seals(&self, first: u64) {
         let now_us = (self.settings.clock)();
-        let report = IncidentReport {
-            incident: "side_data_damaged".into(),
-            server: self.store.identity().node_name.clone(),
-            height: Some(first),
-            leaf_index: None,
-            found: leaf_hash(format!("seals {first} {now_us}").as_bytes()).0,
-            what: format!("the seals from block {first} on were missing"),
-            evidence: None,
-            healed: true,
-        };
-        let record_id = report.record_id(self.store.identity().genesis.ledger_id);
-        self.report_incident(report);
-        self.close_incident(record_id, "made again of the signatures that the other servers have");
+        let what =
+            format!("the seals from block {first} on were missing, and made again of the other servers' signatures");
+        let (server, occasion) = (&self.store.identity().node_name, format!("seals {first} {now_us}"));
+        let report = IncidentReport::over("side_data_damaged", server, occasion.as_bytes(), what);
+        self.report_incident(IncidentReport { height: Some(first), ..report });
     }
 }

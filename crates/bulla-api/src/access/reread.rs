@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use crate::cli::chain;
 use crate::keygen::KeyFilesError;
@@ -25,6 +25,8 @@ pub(crate) struct Reread<T> {
 struct Last<T> {
     stamps: Vec<Option<Stamp>>,
     value: Arc<T>,
+    /// The stamps of when the value was read.
+    value_stamps: Vec<Option<Stamp>>,
 }
 
 /// Differs when the file does: inode, size, and when content and inode were changed last, in seconds and nanoseconds.
@@ -34,14 +36,24 @@ impl<T: FromFiles> Reread<T> {
     /// Reads the files for the first time.
     pub(crate) fn open(paths: Vec<PathBuf>) -> Result<Reread<T>, KeyFilesError> {
         // Before reading: what changes meanwhile is read again.
-        let stamps = paths.iter().map(|path| stamp(path)).collect();
+        let stamps: Vec<_> = paths.iter().map(|path| stamp(path)).collect();
         let value = Arc::new(T::read(&paths)?);
-        Ok(Reread { paths, last: Mutex::new(Last { stamps, value }) })
+        Ok(Reread { paths, last: Mutex::new(Last { value_stamps: stamps.clone(), stamps, value }) })
     }
 
     /// What the files say now. One that cannot be used, because it is half copied perhaps, is reported once, and what was
     /// said before stays in force.
     pub(crate) fn now(&self) -> Arc<T> {
+        self.newest().value.clone()
+    }
+
+    /// The same, with a text that is another one whenever the files were written, and the same after a restart.
+    pub(crate) fn with_version(&self) -> (Arc<T>, String) {
+        let last = self.newest();
+        (last.value.clone(), format!("{:?}", last.value_stamps))
+    }
+
+    fn newest(&self) -> MutexGuard<'_, Last<T>> {
         let stamps = self.paths.iter().map(|path| stamp(path)).collect();
         let mut last = self.last.lock().expect("no panic while files are read");
         if last.stamps != stamps {
@@ -49,12 +61,12 @@ impl<T: FromFiles> Reread<T> {
             match T::read(&self.paths) {
                 Ok(value) => {
                     value.tell(&last.value);
-                    last.value = Arc::new(value);
+                    (last.value, last.value_stamps) = (Arc::new(value), last.stamps.clone());
                 }
                 Err(error) => tracing::error!(problem = chain(&error), "a changed file cannot be used"),
             }
         }
-        last.value.clone()
+        last
     }
 }
 

@@ -111,6 +111,22 @@ impl Tokens {
         Ok(token)
     }
 
+    /// Those that are not revoked, for a record: each with the beginning of its hash, which tells one that was exchanged.
+    /// Of very many it is the newest, and a hash of the others.
+    pub(crate) fn in_words(&self) -> String {
+        let words = |Token { name, role, expires, sha256, .. }: &Token| {
+            format!("{name} ({role}, until {expires}, {})", &sha256.to_string()[..8])
+        };
+        let mut known = self.all.iter().rev().filter(|token| token.revoked.is_none());
+        let told: Vec<String> = known.by_ref().take(TOLD_MAX).map(words).collect();
+        let older: Vec<String> = known.map(words).collect();
+        match older.len() {
+            0 if told.is_empty() => "none".to_owned(),
+            0 => told.join(", "),
+            more => format!("{}, and {more} older ones ({})", told.join(", "), Digest::from(hash(&older.join(", ")))),
+        }
+    }
+
     /// When the next one ends of those by which somebody is let in.
     pub(crate) fn next_end(&self, now: Time) -> Option<Time> {
         self.admitted(now).map(|token| token.expires).min()
@@ -185,6 +201,9 @@ const PREFIX: &str = "bulla_";
 const HEAD: &str =
     "# Who may call this ledger's servers. Change it with `bulla token`, and copy it to every server.\n\n";
 const ADVICE: &str = "make it with `bulla token create`, or copy it whole from another server";
+
+/// So many fit into a payload.
+const TOLD_MAX: usize = 100;
 
 #[cfg(test)]
 mod tests {

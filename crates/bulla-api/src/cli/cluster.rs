@@ -48,7 +48,7 @@ pub(crate) enum ClusterCommand {
         /// The server, by its name or id
         server: String,
     },
-    /// List what went wrong with servers' copies, oldest first, and whether it is over
+    /// List what went wrong with servers and what operators did to them, oldest first, and whether it is over
     Incidents {
         /// Only what is not over
         #[arg(long)]

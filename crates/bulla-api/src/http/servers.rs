@@ -12,6 +12,7 @@ use super::app::App;
 use super::caller::Caller;
 use super::errors::ApiError;
 use super::extract::Segment;
+use crate::administered::record_act;
 
 /// Has a server that the configuration names belong to the ledger: it follows, then signs, then votes. Repeat the call
 /// until it answers 200; whoever leads meanwhile, and whatever stops.
@@ -55,8 +56,9 @@ async fn change(
     let named = members.iter().find(|one| one.name == server || one.node_id.to_string() == server);
     let named = named.ok_or_else(|| MembershipError::UnknownServer(server.to_owned()))?;
     let change = change(named.node_id);
-    if app.changing.begins(change) {
-        tracing::info!(by = %caller, ?change, "the servers of the ledger are to change");
+    if app.changing.begins(change, &caller.to_string()) {
+        let is_to = if let MemberChange::Add(_) = change { "added" } else { "removed" };
+        record_act(&app.node, "servers_change_asked", &named.name, format!("{caller} asked that it be {is_to}"));
     }
     let step = app.node.change_member(change).await;
     if !matches!(step, Ok(MemberStep::UnderWay { .. }) | Err(MembershipError::NoLeader)) {
@@ -70,21 +72,22 @@ async fn change(
     Ok((status, Json(ServerChange { node_id, name, done, lag_entries })))
 }
 
-/// The change that is under way: whoever wants it asks for it several times a second until it is done.
+/// The change that is under way, and who wants it: whoever wants it asks for it several times a second until it is done.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Changing(Arc<Mutex<Option<MemberChange>>>);
+pub(crate) struct Changing(Arc<Mutex<Option<(MemberChange, String)>>>);
 
 impl Changing {
     /// Whether it was not under way before.
-    fn begins(&self, change: MemberChange) -> bool {
-        self.under_way().replace(change) != Some(change)
+    fn begins(&self, change: MemberChange, caller: &str) -> bool {
+        let asked = (change, caller.to_owned());
+        self.under_way().replace(asked.clone()) != Some(asked)
     }
 
     fn ends(&self) {
         *self.under_way() = None;
     }
 
-    fn under_way(&self) -> MutexGuard<'_, Option<MemberChange>> {
+    fn under_way(&self) -> MutexGuard<'_, Option<(MemberChange, String)>> {
         self.0.lock().expect("nobody panics with the change in hand")
     }
 }
@@ -96,10 +99,11 @@ mod tests {
     #[test]
     fn a_change_is_told_of_once_however_often_it_is_asked_for() {
         let changing = Changing::default();
-        assert!(changing.begins(MemberChange::Add(4)));
-        assert!(!changing.begins(MemberChange::Add(4)));
-        assert!(changing.begins(MemberChange::Remove(4)));
+        assert!(changing.begins(MemberChange::Add(4), "ada"));
+        assert!(!changing.begins(MemberChange::Add(4), "ada"));
+        assert!(changing.begins(MemberChange::Remove(4), "ada"));
+        assert!(changing.begins(MemberChange::Remove(4), "grace"));
         changing.ends();
-        assert!(changing.begins(MemberChange::Remove(4)));
+        assert!(changing.begins(MemberChange::Remove(4), "grace"));
     }
 }

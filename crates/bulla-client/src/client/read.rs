@@ -137,7 +137,7 @@ impl Client {
         Ok(answer)
     }
 
-    /// What went wrong with servers' copies, in the order in which it was recorded.
+    /// What went wrong with servers and what operators did to them, in the order in which it was recorded.
     ///
     /// # Errors
     /// As [`Client::parties`].

@@ -1,9 +1,9 @@
 //! The ledger for whoever backs it up: block files as they are, and what belongs to them beside.
 
-use axum::Json;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bulla_client::{BackupView, BlockFileQuery, Problem};
@@ -11,6 +11,7 @@ use bulla_node::Ledger;
 use bytes::Bytes;
 
 use crate::http::app::App;
+use crate::http::caller::Caller;
 use crate::http::errors::{ApiError, Missing};
 use crate::http::extract::{Params, Segment};
 
@@ -19,7 +20,11 @@ use crate::http::extract::{Params, Segment};
     (status = 200, body = BackupView),
     (status = "default", body = Problem, content_type = "application/problem+json"),
 ))]
-pub(crate) async fn backup(State(app): State<App>) -> Result<Json<BackupView>, ApiError> {
+pub(crate) async fn backup(
+    State(app): State<App>,
+    Extension(caller): Extension<Caller>,
+) -> Result<Json<BackupView>, ApiError> {
+    tracing::info!(by = %caller, "a backup is made");
     app.read(|_, ledger| {
         // A ledger that is not to be believed is not copied either.
         ledger.checkpoint()?;

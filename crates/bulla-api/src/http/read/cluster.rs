@@ -8,6 +8,7 @@ use bulla_client::{
 };
 use bulla_node::{Member, MemberStatus, Node, QuarantineStatus};
 
+use crate::administered::record_act;
 use crate::http::app::App;
 use crate::http::caller::Caller;
 use crate::http::errors::{ApiError, Cause};
@@ -33,7 +34,9 @@ pub(crate) async fn transfer_leader(
     Extension(caller): Extension<Caller>,
     body::Json(to, _): body::Json<Leader>,
 ) -> Result<Json<Leader>, ApiError> {
-    tracing::info!(by = %caller, to = to.node_id, "another server is to lead");
+    if let Some(named) = app.node.options().members.iter().find(|member| member.node_id == to.node_id) {
+        record_act(&app.node, "leader_named", &named.name, format!("{caller} asked that it lead"));
+    }
     app.node.transfer_leader(to.node_id).await?;
     Ok(Json(to))
 }

@@ -1,4 +1,4 @@
-//! What went wrong with servers' copies.
+//! What went wrong with servers, and what operators did to them.
 
 use axum::Json;
 use axum::extract::State;

@@ -22,6 +22,7 @@ use crate::log_store::LogStore;
 use crate::lost_seals::find_lost_seals;
 use crate::membership::{keep_voters, voters};
 use crate::network::Network;
+use crate::pace::give_way_when_slow;
 use crate::proposer::{Proposer, Submission};
 use crate::purge::keep_log_short;
 use crate::quarantine::QuarantineDoor;
@@ -167,6 +168,7 @@ impl Consensus {
         tasks.spawn(&engine, "keep_voters", keep_voters(engine.clone()));
         tasks.spawn(&engine, "destroy_erased", erasure::destroy_erased(engine.clone()));
         tasks.spawn(&engine, "forget_refused", forget_refused(engine.clone()));
+        tasks.spawn(&engine, "give_way_when_slow", give_way_when_slow(engine.clone()));
         tasks.spawn(&engine, "propose", Proposer::new(engine.clone()).run(to_propose));
         tasks.spawn(&engine, "forward", forward(engine.clone(), to_forward));
         let room = Arc::new(Semaphore::new(engine.settings.queue_bytes_max.min(Semaphore::MAX_PERMITS)));

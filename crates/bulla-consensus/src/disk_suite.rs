@@ -1,4 +1,4 @@
-//! The server that leads fails in part only: its disk neither fails nor answers, or one of its tasks is gone.
+//! The server that leads fails in part only: its disk is slow, or neither fails nor answers, or one of its tasks is gone.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -27,7 +27,7 @@ struct Server {
     _directory: TempDir,
 }
 
-async fn start(node_id: NodeId, network: &LocalNetwork) -> Server {
+async fn start(node_id: NodeId, network: &LocalNetwork, election_ms_min: u64) -> Server {
     let key = |seed: NodeId| SigningKey::from_bytes(&[seed as u8; 32]);
     let node = |id| ConfigNode { name: format!("node-{id}"), public_key: key(id).verifying_key().to_bytes() };
     let log_key = key(9).verifying_key().to_bytes();
@@ -45,7 +45,8 @@ async fn start(node_id: NodeId, network: &LocalNetwork) -> Server {
     let disk_ms = Arc::new(AtomicU64::new(1));
     let takes = disk_ms.clone();
     let mut settings = settings(node_id, SERVERS);
-    (settings.heartbeat_ms, settings.election_ms_min, settings.election_ms_max) = (100, 400, 800);
+    (settings.election_ms_min, settings.election_ms_max) = (election_ms_min, 2 * election_ms_min);
+    settings.heartbeat_ms = election_ms_min / 4;
     settings.table_age_ms_max = 200;
     settings.workers = Workers::Simulated {
         disk_time: Arc::new(move || Duration::from_millis(takes.load(Ordering::Relaxed))),
@@ -69,7 +70,7 @@ async fn a_leader_whose_disk_hangs_has_another_server_lead_and_recording_goes_on
     let network = LocalNetwork::default();
     let mut servers = Vec::new();
     for node_id in 1..=SERVERS {
-        servers.push(start(node_id, &network).await);
+        servers.push(start(node_id, &network, 400).await);
     }
     let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
     servers[leader as usize - 1].disk_ms.store(3_600_000, Ordering::Relaxed);
@@ -87,11 +88,38 @@ async fn a_leader_whose_disk_hangs_has_another_server_lead_and_recording_goes_on
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_leader_whose_disk_is_slow_gives_way_only_to_a_quick_one() {
+    let network = LocalNetwork::default();
+    let mut servers = Vec::new();
+    for node_id in 1..=SERVERS {
+        servers.push(start(node_id, &network, 4_000).await);
+    }
+    let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
+    let quick = leader % 3 + 1;
+    let mut numbers = 0..;
+    let mut leader_and_term_after = async |time: Duration| {
+        let (began, asked) = (Instant::now(), &servers[0].node);
+        while began.elapsed() < time {
+            let _or_given_up = enroll(asked, numbers.next().unwrap()).await;
+            sleep(Duration::from_secs(1)).await;
+        }
+        (asked.engine.leader(), asked.status().await.term)
+    };
+    let (_, term) = leader_and_term_after(Duration::from_secs(1)).await;
+
+    servers.iter().for_each(|server| server.disk_ms.store(500, Ordering::Relaxed));
+    assert_eq!(leader_and_term_after(MINUTE / 4).await, (Some(leader), term), "all are slow");
+    servers[quick as usize - 1].disk_ms.store(1, Ordering::Relaxed);
+    assert_eq!(leader_and_term_after(MINUTE / 2).await, (Some(leader), term), "that one was, lately");
+    assert_eq!(leader_and_term_after(MINUTE).await, (Some(quick), term + 1));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_server_one_of_whose_tasks_panics_stops_and_another_one_leads() {
     let network = LocalNetwork::default();
     let mut servers = Vec::new();
     for node_id in 1..=SERVERS {
-        servers.push(start(node_id, &network).await);
+        servers.push(start(node_id, &network, 400).await);
     }
     let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
     let (broken, asked) = (&servers[leader as usize - 1].node, &servers[leader as usize % 3].node);

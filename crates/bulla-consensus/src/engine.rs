@@ -9,9 +9,9 @@ use std::time::Duration;
 use bulla_ledger::RecordId;
 use bulla_storage::{Batch, QuarantineReason, Store};
 use bytes::Bytes;
+use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
-use openraft::{Instant as _, Raft};
 use tokio::sync::{broadcast, mpsc, watch};
 
 use crate::erasure::ErasureStatus;
@@ -133,7 +133,7 @@ impl Engine {
         metrics.membership_config.membership().get_joint_config().iter().all(|voters| {
             let has_room = |node_id: &NodeId| match *node_id == self.settings.node_id {
                 true => Some(self.has_room()),
-                false => self.heard.has_room(*node_id),
+                false => self.heard.lately(*node_id).map(|word| word.has_room),
             };
             let (mut with, mut without) = (0, 0);
             for has_room in voters.iter().filter_map(has_room) {
@@ -145,7 +145,7 @@ impl Engine {
 
     /// What this server says of itself.
     pub(crate) fn word(&self) -> Word {
-        Word { time_us: (self.settings.clock)(), has_room: self.has_room() }
+        Word { time_us: (self.settings.clock)(), has_room: self.has_room(), is_slow: self.log_tail.slow_writes() > 0 }
     }
 
     /// Has a block made that covers the entry `held` of the log, if none does. A server that is rebuilt waits for one, and
@@ -161,41 +161,6 @@ impl Engine {
     /// The leader as far as this node knows.
     pub(crate) fn leader(&self) -> Option<NodeId> {
         self.raft.metrics().borrow_watched().current_leader
-    }
-
-    /// Has the most advanced peer that was heard lately lead instead of this node, if this node leads; of those that have all
-    /// but a little of the log rather one whose disk has room. Waits at most an election time for it. False when there is
-    /// nobody to lead.
-    pub(crate) async fn hand_over_leadership(&self) -> bool {
-        let (me, lately) =
-            (self.settings.node_id, Duration::from_millis(HEARTBEATS_MISSED * self.settings.heartbeat_ms));
-        let voters = self.raft_voters();
-        let votes = |node_id| voters.iter().all(|voters| voters.contains(node_id));
-        let successor = {
-            let metrics = self.raft.metrics();
-            let metrics = metrics.borrow_watched();
-            let heard = |node_id| metrics.heartbeat.as_ref().and_then(|heard| heard.get(node_id).cloned().flatten());
-            let others = metrics
-                .replication
-                .iter()
-                .flatten()
-                .filter(|(node_id, _)| **node_id != me && votes(*node_id))
-                .filter(|(node_id, _)| heard(*node_id).is_some_and(|at| at.elapsed() <= lately))
-                .map(|(node_id, matched)| (*node_id, matched.as_ref().map(|log_id| log_id.index)));
-            let near = metrics.last_log_index.map(|last| last.saturating_sub(self.settings.lag_entries_max));
-            others
-                .max_by_key(|(node_id, matched)| {
-                    (*matched >= near && self.heard.has_room(*node_id) == Some(true), *matched)
-                })
-                .map(|(node_id, _)| node_id)
-        };
-        match successor.filter(|_| self.leader() == Some(me)) {
-            Some(successor) => {
-                self.hand_over_to(successor).await;
-                true
-            }
-            None => false,
-        }
     }
 
     /// Has the leader, which may be this node, write this node's attestation to the log.
@@ -252,9 +217,6 @@ impl Engine {
         ask_peer(&*self.transport, lane, peer, request, ttl).await
     }
 }
-
-/// A peer that let so many heartbeats pass is not asked to lead.
-const HEARTBEATS_MISSED: u64 = 3;
 
 /// One request to a peer, whether this node takes part or not.
 pub(crate) async fn ask_peer(

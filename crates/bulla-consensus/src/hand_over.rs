@@ -1,11 +1,15 @@
-//! Leadership, handed to the server that somebody named.
+//! Leadership, handed to the server that somebody named, or to the one that is best for it.
 
 use std::time::Duration;
+
+use openraft::Instant as _;
+use openraft::async_runtime::watch::WatchReceiver;
+use tokio::time::{sleep, timeout};
 
 use crate::consensus::Consensus;
 use crate::engine::{AskError, Engine};
 use crate::message::{Reply, Request};
-use crate::status::Role;
+use crate::status::{MemberProgress, Role};
 use crate::transport::NodeId;
 use crate::types::TypeConfig;
 
@@ -75,7 +79,12 @@ impl Consensus {
             return Err(HandOverError::NoRoom { name });
         }
         let answers = !matches!(answered, Some(Err(AskError::Failed(_) | AskError::Unanswered(_))));
-        match successor.progress.filter(|progress| answers && progress.reachable) {
+        let progress = match successor.progress.filter(|progress| progress.reachable) {
+            _ if !answers => None,
+            None => self.once_heard(to).await,
+            heard => heard,
+        };
+        match progress {
             None => return Err(HandOverError::Silent { name }),
             Some(progress) if progress.lag_entries > settings.lag_entries_max => {
                 return Err(HandOverError::Behind { name, entries: progress.lag_entries });
@@ -93,9 +102,69 @@ impl Consensus {
         let led = self.engine.raft.wait(Some(limit)).metrics(leads, "the server that was named leads").await;
         led.map(drop).map_err(|_late| HandOverError::NotTakenOver { name })
     }
+
+    /// What the leader knows of a server that answers this one, once it has heard it too, within an election time: one of the
+    /// two may have begun just now.
+    async fn once_heard(&self, node_id: NodeId) -> Option<MemberProgress> {
+        let settings = &self.engine.settings;
+        let heard = async {
+            loop {
+                sleep(Duration::from_millis(settings.heartbeat_ms)).await;
+                let all = self.progress_by(self.engine.leader()).await.unwrap_or_default();
+                if let Some(heard) = all.into_iter().find(|one| one.node_id == node_id && one.reachable) {
+                    return heard;
+                }
+            }
+        };
+        timeout(Duration::from_millis(settings.election_ms_max), heard).await.ok()
+    }
+}
+
+/// A peer that let so many heartbeats pass is not asked to lead.
+const HEARTBEATS_MISSED: u64 = 3;
+
+/// A server that could lead next. Of two, the greater is the better one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Successor {
+    /// It has all but a little of the log, and room on its disk.
+    is_ready: bool,
+    /// So it is, and its disk was not slow lately.
+    pub(crate) is_fit: bool,
+    matched_index: Option<u64>,
+    pub(crate) node_id: NodeId,
 }
 
 impl Engine {
+    /// Has the best of the others lead instead of this node, if this node leads. Waits at most an election time for it. False
+    /// when there is nobody to lead.
+    pub(crate) async fn hand_over_leadership(&self) -> bool {
+        let Some(successor) = self.successor() else { return false };
+        self.hand_over_to(successor.node_id).await;
+        true
+    }
+
+    /// The best of the voters that were heard lately, if this node leads.
+    pub(crate) fn successor(&self) -> Option<Successor> {
+        let (me, lately) =
+            (self.settings.node_id, Duration::from_millis(HEARTBEATS_MISSED * self.settings.heartbeat_ms));
+        let voters = self.raft_voters();
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let near = metrics.last_log_index.map(|last| last.saturating_sub(self.settings.lag_entries_max));
+        let others = metrics.replication.iter().flatten().filter(|(node_id, _)| {
+            let heard = metrics.heartbeat.as_ref().and_then(|heard| heard.get(node_id).cloned().flatten());
+            let votes = voters.iter().all(|voters| voters.contains(node_id));
+            **node_id != me && votes && heard.is_some_and(|at| at.elapsed() <= lately)
+        });
+        let successors = others.map(|(&node_id, matched)| {
+            let matched_index = matched.map(|log_id| log_id.index);
+            let ready = self.heard.lately(node_id).filter(|word| word.has_room && matched_index >= near);
+            let is_fit = ready.is_some_and(|word| !word.is_slow);
+            Successor { is_ready: ready.is_some(), is_fit, matched_index, node_id }
+        });
+        successors.max().filter(|_| metrics.current_leader == Some(me))
+    }
+
     /// Has the server `successor` lead instead of this one, which leads; waits at most an election time for it. If it does
     /// not take over, the others elect somebody. Nothing happens when it is this one, or has no vote: Raft would not tell it,
     /// and record nothing until somebody else leads.

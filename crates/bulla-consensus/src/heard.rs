@@ -1,5 +1,5 @@
 //! What the other servers say of themselves whenever they answer a leader or a candidate: what time it is there, and whether
-//! their disks have room.
+//! their disks have room and are quick.
 //!
 //! Times in the log never decrease. One that is far ahead would stay there until that time has come, and no server signs a
 //! table from the future meanwhile: see the sealer. So a server whose clock is wrong does not tell the time while it leads.
@@ -28,6 +28,8 @@ pub(crate) struct Word {
     pub(crate) time_us: u64,
     /// Whether its disk has room for new records.
     pub(crate) has_room: bool,
+    /// Whether its disk was slow lately.
+    pub(crate) is_slow: bool,
 }
 
 pub(crate) struct Heard {
@@ -45,14 +47,14 @@ impl Heard {
 
     /// Notes what a server said with an answer. Those of before say nothing, and are taken to be right and to have room.
     pub(crate) fn hear(&self, from: NodeId, word: Option<Word>) {
-        let word = word.unwrap_or_else(|| Word { time_us: (self.clock)(), has_room: true });
+        let word = word.unwrap_or_else(|| Word { time_us: (self.clock)(), has_room: true, is_slow: false });
         self.words.lock().expect(NO_PANIC).insert(from, (word, Instant::now()));
     }
 
-    /// Whether the disk of another server has room; `None` when it has not answered lately.
-    pub(crate) fn has_room(&self, node_id: NodeId) -> Option<bool> {
+    /// The last word of another server; `None` when it has not answered lately.
+    pub(crate) fn lately(&self, node_id: NodeId) -> Option<Word> {
         let words = self.words.lock().expect(NO_PANIC);
-        words.get(&node_id).filter(|(_, at)| at.elapsed() <= LATELY).map(|(word, _)| word.has_room)
+        words.get(&node_id).filter(|(_, at)| at.elapsed() <= LATELY).map(|(word, _)| *word)
     }
 
     /// The time to write into the log, in POSIX microseconds: this server's, unless it is far from that of most `voters`.
@@ -99,7 +101,7 @@ mod tests {
     const NOW_US: u64 = 1_700_000_000_000_000;
 
     fn at(time_us: u64) -> Option<Word> {
-        Some(Word { time_us, has_room: true })
+        Some(Word { time_us, has_room: true, is_slow: false })
     }
 
     /// What the first of so many servers writes into the log when its clock shows `mine`.

@@ -15,8 +15,10 @@ use bulla_storage::{LogOp, RaftLog, Store};
 use futures::{Stream, TryStreamExt, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::Instant;
 
 use crate::command;
+use crate::pace::{LogLoad, Pace};
 use crate::planted::Bug;
 use crate::quarantine::QuarantineDoor;
 use crate::types::{Entry, LogId, Payload, TypeConfig, Vote};
@@ -83,6 +85,15 @@ impl LogTail {
         }
     }
 
+    pub(crate) fn slow_writes(&self) -> usize {
+        self.shared.pace.slow_writes()
+    }
+
+    pub(crate) fn load(&self) -> LogLoad {
+        let unwritten_bytes = self.shared.tail().unwritten.bytes();
+        LogLoad { unwritten_bytes, slow_writes: self.slow_writes() }
+    }
+
     /// Waits until all that was asked of the log before is on the disk, also what can wait: a purge.
     pub(crate) async fn flush(&self) -> io::Result<()> {
         let purged = self.shared.tail().purged;
@@ -117,6 +128,7 @@ struct Shared {
     read_bytes_max: usize,
     quarantine: QuarantineDoor,
     workers: Workers,
+    pace: Pace,
 }
 
 /// What the log is once everything in the queue is written.
@@ -163,7 +175,15 @@ impl LogStore {
         let tail = Tail::read(store.raft_log())?;
         let durable_to = tail.last.as_ref().map(|log_id| log_id.index);
         let (tail, flushed) = (Mutex::new(tail), watch::Sender::new(durable_to));
-        let shared = Arc::new(Shared { store, tail, flushed, read_bytes_max, quarantine, workers: workers.clone() });
+        let shared = Arc::new(Shared {
+            store,
+            tail,
+            flushed,
+            read_bytes_max,
+            quarantine,
+            workers: workers.clone(),
+            pace: Pace::default(),
+        });
         let (writer, queue) = mpsc::unbounded_channel();
         let writing = shared.clone();
         let write_all = writing.write_all(queue);
@@ -299,10 +319,12 @@ impl Shared {
                 });
                 continue;
             }
+            let began = Instant::now();
             self.workers.disk_time().await;
             if !self.write(tasks) {
                 return;
             }
+            self.pace.wrote(began);
         }
         // Started again, the server shows at once what it had applied.
         if !patient.is_empty() {

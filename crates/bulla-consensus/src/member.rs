@@ -32,6 +32,7 @@ use crate::incident::IncidentReport;
 use crate::introduction::Introduction;
 use crate::membership::{MemberChange, MemberStep, MembershipError, voters};
 use crate::message::Reply;
+use crate::pace::LogLoad;
 use crate::rebuild::Rebuild;
 use crate::scrub_status::ScrubStatus;
 use crate::settings::Settings;
@@ -197,7 +198,7 @@ impl Member {
         }
     }
 
-    fn run(&self) -> Option<Consensus> {
+    pub(crate) fn run(&self) -> Option<Consensus> {
         self.0.run.read().expect(NO_PANIC).clone()
     }
 
@@ -226,6 +227,16 @@ impl Member {
     /// Bytes of the requests that wait on this node to be recorded.
     pub fn queue_bytes(&self) -> usize {
         self.run().map_or(0, |run| run.queue_bytes())
+    }
+
+    /// How this member's log keeps up.
+    pub fn log_load(&self) -> LogLoad {
+        self.run().map(|run| run.engine.log_tail.load()).unwrap_or_default()
+    }
+
+    /// How many processes this member has refused because another one answered as the same server.
+    pub fn doubles_refused(&self) -> u64 {
+        self.0.fence.doubles_refused()
     }
 
     /// Waits until the table of `height` is sealed, at most `limit`; whether it is.

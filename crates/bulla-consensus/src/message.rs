@@ -217,12 +217,13 @@ pub(crate) fn read_reply(bytes: &Bytes) -> Result<(Reply, Bytes), WireError> {
 }
 
 /// Lays out an answer. Behind those to a leader or a candidate follows what this server says of itself: the time in 8 bytes,
-/// and a byte that is 1 if its disk has room.
+/// a byte that is 1 if its disk has room, and another 1 only if that is slow.
 pub(crate) fn reply(reply: &Reply, word: Word) -> Bytes {
     let head = wire::encode(reply);
     match reply {
         Reply::Append(_) | Reply::Vote { .. } => {
-            [&head[..], &word.time_us.to_be_bytes(), &[u8::from(word.has_room)]].concat().into()
+            let slow: &[u8] = if word.is_slow { &[1] } else { &[] };
+            [&head[..], &word.time_us.to_be_bytes(), &[u8::from(word.has_room)], slow].concat().into()
         }
         _ => head,
     }
@@ -230,8 +231,8 @@ pub(crate) fn reply(reply: &Reply, word: Word) -> Bytes {
 
 /// What a server says of itself behind such an answer.
 pub(crate) fn word(rest: &[u8]) -> Option<Word> {
-    let (time_us, [has_room]) = rest.split_last_chunk::<1>()?;
-    Some(Word { time_us: u64::from_be_bytes(time_us.try_into().ok()?), has_room: *has_room == 1 })
+    let (time_us, [has_room, slow @ ..]) = rest.split_first_chunk()? else { return None };
+    Some(Word { time_us: u64::from_be_bytes(*time_us), has_room: *has_room == 1, is_slow: slow.starts_with(&[1]) })
 }
 
 /// Lays out a piece of a block file.

@@ -150,7 +150,7 @@ fn with_what_follows() -> [String; 2] {
         entries: entries.collect(),
         leader_commit: None,
     });
-    let word = Word { time_us: 5, has_room: true };
+    let word = Word { time_us: 5, has_room: true, is_slow: false };
     [
         line("append of a blank entry, a command and a membership", &append),
         line("answer to it", &message::reply(&Reply::Append(AppendReply::Success), word)),

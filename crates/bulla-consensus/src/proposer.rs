@@ -48,7 +48,7 @@ pub(crate) enum Undecided {
 }
 
 /// How many closed tables may wait to be stored before no more records are taken.
-const UNSTORED_TABLES_MAX: u64 = 4;
+pub(crate) const UNSTORED_TABLES_MAX: u64 = 4;
 
 /// A disk that stores no table for so long hangs. Some are stored together, so a slow one may take seconds.
 const DISK_HANGS: Duration = Duration::from_secs(10);

@@ -68,7 +68,7 @@ impl Consensus {
     }
 
     /// What the leader knows of the members; `None` when it does not lead, or does not answer.
-    async fn progress_by(&self, leader: Option<NodeId>) -> Option<Vec<MemberProgress>> {
+    pub(crate) async fn progress_by(&self, leader: Option<NodeId>) -> Option<Vec<MemberProgress>> {
         match leader? {
             leader if leader == self.engine.settings.node_id => self.members_progress(),
             leader => match self.engine.ask_leader(leader, &Request::Members).await {

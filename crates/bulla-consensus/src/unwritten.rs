@@ -30,6 +30,11 @@ impl Unwritten {
         self.0 = self.0.split_off(&(index + 1));
     }
 
+    /// Of all entries.
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.values().map(|(_, bytes)| bytes).sum()
+    }
+
     /// The first index that is here, if any.
     pub(crate) fn first(&self) -> Option<u64> {
         self.0.first_key_value().map(|(index, _)| *index)

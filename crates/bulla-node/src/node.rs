@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use bulla_consensus::{
-    Clock, ClusterStatus, ErasureStatus, Event, HandOverError, IncidentReport, Member, MemberChange, MemberStep,
-    MembershipError, NoPeers, NodeId, PeerHandler, QuarantineStatus, ScrubStatus, SubmitError, Transport,
+    Clock, ClusterStatus, ErasureStatus, Event, HandOverError, IncidentReport, LogLoad, Member, MemberChange,
+    MemberStep, MembershipError, NoPeers, NodeId, PeerHandler, QuarantineStatus, ScrubStatus, SubmitError, Transport,
 };
 use bulla_ledger::{Asset, AssetId, PartyId, Record, RecordId};
 use bulla_sealing::{Policy, SignedNote};
@@ -19,7 +19,7 @@ use tokio::sync::broadcast;
 use uuid::Uuid;
 
 use crate::found::found;
-use crate::opening::{OpenError, check_alone, check_members, check_rules, check_whose};
+use crate::opening::{OpenError, check_alone, check_disk, check_members, check_rules, check_whose};
 use crate::options::NodeOptions;
 
 /// One transaction server in the caller's process. Clones share it.
@@ -113,11 +113,15 @@ impl Node {
         }
         let started = Instant::now();
         let store = {
-            let (data_dir, store_options) = (options.data_dir.clone(), options.store_options());
-            let expect = identity.clone();
-            let open = move || match has_peers {
-                true => Store::open_or_rebuild(&data_dir, &expect, store_options, system_clock_us()),
-                false => Store::open(&data_dir, &expect, store_options),
+            let options = options.clone();
+            let open = move || -> Result<Store, OpenError> {
+                let (data_dir, store_options) = (&options.data_dir, options.store_options());
+                if !has_peers {
+                    return Ok(Store::open(data_dir, &identity, store_options)?);
+                }
+                let store = Store::open_or_rebuild(data_dir, &identity, store_options, system_clock_us())?;
+                check_disk(&options, &store)?;
+                Ok(store)
             };
             let opened = tokio::task::spawn_blocking(open).await;
             Arc::new(opened.map_err(|stopped| OpenError::Consensus(std::io::Error::other(stopped)))??)
@@ -220,6 +224,17 @@ impl Node {
         self.0.member.queue_bytes()
     }
 
+    /// How this node's log keeps up. A leader with three slow writes has another server lead, if one has had none.
+    pub fn log_load(&self) -> LogLoad {
+        self.0.member.log_load()
+    }
+
+    /// How many processes this node has refused since it was opened, because another one answered as the same server. Each is
+    /// an incident too.
+    pub fn doubles_refused(&self) -> u64 {
+        self.0.member.doubles_refused()
+    }
+
     /// How much is free on the disk of the data directory, bytes.
     ///
     /// # Errors
@@ -317,7 +332,7 @@ impl Node {
         self.ledger().history(asset_id, party, before, limit)
     }
 
-    /// What went wrong with servers' copies, in the order in which it was recorded: see [`Ledger::incidents`].
+    /// What went wrong with servers and what operators did to them, oldest first: see [`Ledger::incidents`].
     ///
     /// # Errors
     /// [`StorageError`] when the data directory cannot be read.

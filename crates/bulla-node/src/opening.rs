@@ -1,9 +1,11 @@
 //! What must be so before a node opens: its options keep the rules, and the data directory is its own.
 
-use bulla_sealing::{ConfigNode, Policy};
-use bulla_storage::{Identity, StorageError};
+use std::time::{Duration, Instant};
 
-use crate::config;
+use bulla_sealing::{ConfigNode, Policy};
+use bulla_storage::{Identity, StorageError, Store};
+
+use crate::config::{self, RaftSection};
 use crate::found::FoundError;
 use crate::members::{Member, told_apart};
 use crate::options::NodeOptions;
@@ -17,7 +19,7 @@ pub enum OpenError {
     /// The identity in the data directory and the configuration do not belong together.
     #[error("{0}")]
     Members(String),
-    /// The options break the rules of a `cluster.toml`.
+    /// The options break the rules of a `cluster.toml`, or their election times are too short for the disk.
     #[error("the options of this node are refused:{0}")]
     Options(String),
     /// A new ledger could not be founded.
@@ -72,6 +74,45 @@ pub(crate) fn check_members(options: &NodeOptions, policy: &Policy) -> Result<()
         ))),
     }
 }
+
+/// A vote waits for two disks, and one that comes after the election time counts for nothing: then nobody ever leads. With the
+/// default times a slow disk is only told of, for it may be slow for a moment; shorter ones are refused.
+pub(crate) fn check_disk(options: &NodeOptions, store: &Store) -> Result<(), OpenError> {
+    let election_ms_min = options.raft.election_ms_min;
+    let enough = Duration::from_millis(election_ms_min.into()) / FSYNCS_AN_ELECTION;
+    let mut quickest = Duration::MAX;
+    for _ in 0..PROBES_MAX {
+        let began = Instant::now();
+        if let Err(error) = store.probe_disk() {
+            tracing::warn!(%error, "how long the disk takes is not known");
+            return Ok(());
+        }
+        quickest = quickest.min(began.elapsed());
+        if quickest <= enough {
+            return Ok(());
+        }
+        std::thread::sleep(BETWEEN_PROBES);
+    }
+    let (took_ms, default_ms) = (quickest.as_millis(), RaftSection::default().election_ms_min);
+    let advice = format!(
+        "the disk of {} takes {took_ms} ms for an fsync, and `election_ms_min` is {election_ms_min}; make that {} or more \
+         under [raft], or take a quicker disk",
+        options.data_dir.display(),
+        took_ms * u128::from(FSYNCS_AN_ELECTION)
+    );
+    if election_ms_min < default_ms {
+        return Err(OpenError::Options(format!("\n  {advice}")));
+    }
+    tracing::warn!(advice, "elections may never end");
+    Ok(())
+}
+
+/// So many fsyncs must fit into the shortest election time.
+const FSYNCS_AN_ELECTION: u32 = 5;
+
+/// A disk is slow only if it is so many times in a row, and not for one moment alone.
+const PROBES_MAX: usize = 5;
+const BETWEEN_PROBES: Duration = Duration::from_millis(400);
 
 /// The data directory is that of the node which is to be opened.
 pub(crate) fn check_whose(options: &NodeOptions, identity: &Identity) -> Result<(), OpenError> {

@@ -9,7 +9,7 @@ use crate::annex::Annex;
 use crate::chain::Charter;
 use crate::changes::Changes;
 use crate::contain::contain;
-use crate::directory::{Directory, PARTIAL, make_dir, partial, publish};
+use crate::directory::{Directory, PARTIAL, make_dir, partial, publish, write_private};
 use crate::disk::{Access, DiskPath, Lock};
 use crate::error::StorageError;
 use crate::first_log;
@@ -170,6 +170,16 @@ impl Store {
     /// What this node ever signed.
     pub fn guard(&self) -> &Guard {
         &self.guard
+    }
+
+    /// Makes a few bytes durable and removes them, for whoever wants to know how long the disk takes for that.
+    ///
+    /// # Errors
+    /// When the disk is full or fails.
+    pub fn probe_disk(&self) -> Result<(), StorageError> {
+        let path = partial(&self.path.join("probe"));
+        write_private(&path, b"probe")?;
+        path.remove()
     }
 
     /// Marks the directory, durably: its ledger is not to be believed until it is rebuilt. From the next start on it

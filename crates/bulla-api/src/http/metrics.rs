@@ -114,6 +114,7 @@ async fn measure(app: &App) {
     let status = app.node.status().await;
     let node = status.node_id.to_string();
     let oldest = app.remembered.longest_wait(&status.unsealed, app.node.now_us(), Instant::now());
+    let log = app.node.log_load();
     let values = [
         ("bulla_recorded_size", status.recorded_size as f64),
         ("bulla_sealed_height", status.sealed_height.map_or(-1.0, |height| height as f64)),
@@ -124,9 +125,12 @@ async fn measure(app: &App) {
         ("bulla_leader_id", status.leader.map_or(0.0, |leader| leader as f64)),
         ("bulla_term", status.term as f64),
         ("bulla_queue_bytes", app.node.queue_bytes() as f64),
+        ("bulla_log_unwritten_bytes", log.unwritten_bytes as f64),
+        ("bulla_log_slow_writes", log.slow_writes as f64),
         ("bulla_quarantined", f64::from(u8::from(status.quarantine.is_some()))),
     ];
     counter!("bulla_fsyncs_total", "node" => node.clone()).absolute(app.node.ledger().fsyncs());
+    counter!("bulla_doubles_refused_total", "node" => node.clone()).absolute(app.node.doubles_refused());
     // Of the log, not of this process: so it is set, and counts on where it was.
     if let Ok((incidents, open)) = app.node.ledger().incident_count() {
         counter!("bulla_incidents_total", "node" => node.clone()).absolute(incidents);
@@ -200,7 +204,10 @@ fn describe() {
     describe_counter!("bulla_repeated_total", "transfers that had been recorded before");
     describe_counter!("bulla_rejected_total", "transfers rejected, by code");
     describe_counter!("bulla_fsyncs_total", "times that a file or directory was made durable");
-    describe_counter!("bulla_incidents_total", "incidents recorded: something was wrong with a server's copy");
+    describe_counter!(
+        "bulla_incidents_total",
+        "incidents recorded: something was wrong with a server, or an operator changed something"
+    );
     describe_gauge!("bulla_open_incidents", "incidents that are not closed");
     describe_counter!("bulla_http_requests_total", "requests, by method, route and status");
     describe_histogram!("bulla_http_request_seconds", "time to answer, seconds");
@@ -210,6 +217,10 @@ fn describe() {
     describe_gauge!("bulla_long_bodies_bytes", "bytes of long request bodies in memory");
     describe_gauge!("bulla_reads", "requests that are reading the ledger");
     describe_gauge!("bulla_queue_bytes", "bytes of requests that wait on this node to be recorded");
+    describe_gauge!("bulla_certificates", "certificates that are put together, or wait to be sent");
+    describe_gauge!("bulla_log_unwritten_bytes", "bytes of entries that wait to be written to the log");
+    describe_gauge!("bulla_log_slow_writes", "writes of the log in the last minute that took half a second or more");
+    describe_counter!("bulla_doubles_refused_total", "processes refused because another one runs as the same server");
     describe_gauge!("bulla_recorded_size", "leaves recorded, headers included");
     describe_gauge!("bulla_sealed_height", "height of the newest sealed block; -1 before the first");
     describe_gauge!("bulla_open_table_records", "records in the open table");

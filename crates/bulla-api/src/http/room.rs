@@ -82,6 +82,8 @@ impl Room {
         gauge!("bulla_long_bodies_bytes", "node" => node.to_owned()).set(bodies as f64);
         let reads = READS_MAX - self.reads.available_permits();
         gauge!("bulla_reads", "node" => node.to_owned()).set(reads as f64);
+        let certificates = UNSENT_CERTIFICATES_MAX - self.unsent_certificates.available_permits();
+        gauge!("bulla_certificates", "node" => node.to_owned()).set(certificates as f64);
     }
 }
 

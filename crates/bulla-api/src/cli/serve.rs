@@ -173,7 +173,8 @@ fn ready(node: &Node, me: &ClusterNode, url: &str, printer: &Printer) {
     let recovered = json!({ "blocks": blocks, "leaves": leaves, "took_s": took_s });
     let value = json!({ "ready": true, "node_id": me.id, "name": me.name, "url": url, "ledger_id": ledger_id, "recovered": recovered });
     printer.show(&value, || {
-        let found = format!("{} read and checked in {took_s:.1} s", count(blocks, "block"));
+        let found =
+            format!("{} found; log, database and newest block checked in {took_s:.1} s", count(blocks, "block"));
         format!("{} of ledger {ledger_id} is ready on {url}; {found}", me.name)
     });
 }

@@ -1,10 +1,10 @@
 //! A disk that fails once, or is full for a while, at every moment of every act.
 
 use bulla_sealing::Hash;
+use bulla_simulation::chance::Chance;
+use bulla_simulation::disk::contents::Contents;
+use bulla_simulation::disk::{MemoryDisk, Trouble};
 use bulla_storage::{GuardError, QuarantineReason, StorageError};
-use bulla_tests::chance::Chance;
-use bulla_tests::disk::contents::Contents;
-use bulla_tests::disk::{MemoryDisk, Trouble};
 
 use crate::power_cut::{expect, open};
 use crate::run::Run;

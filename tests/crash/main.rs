@@ -8,8 +8,8 @@ mod story;
 
 use std::collections::BTreeSet;
 
-use bulla_tests::disk::Done;
-use bulla_tests::disk::contents::{Change, Naming};
+use bulla_simulation::disk::Done;
+use bulla_simulation::disk::contents::{Change, Naming};
 use bulla_tests::tell::tell;
 use run::{Lie, Run};
 

@@ -3,10 +3,10 @@
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use bulla_simulation::chance::Chance;
+use bulla_simulation::disk::contents::Contents;
+use bulla_simulation::disk::{MemoryDisk, Trouble};
 use bulla_storage::StorageError;
-use bulla_tests::chance::Chance;
-use bulla_tests::disk::contents::Contents;
-use bulla_tests::disk::{MemoryDisk, Trouble};
 
 use crate::run::{Lie, Run};
 use crate::server::{QUARANTINED, Seen, Server};

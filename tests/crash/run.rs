@@ -1,8 +1,8 @@
 //! The story as it went on a disk that works: every change of the disk, and what was so after each act.
 
+use bulla_simulation::disk::contents::{Change, Contents};
+use bulla_simulation::disk::{Done, MemoryDisk};
 use bulla_storage::Store;
-use bulla_tests::disk::contents::{Change, Contents};
-use bulla_tests::disk::{Done, MemoryDisk};
 
 use crate::server::{Seen, Server};
 use crate::story::{STORY, peer};

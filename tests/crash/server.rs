@@ -2,10 +2,10 @@
 
 use std::hash::{DefaultHasher, Hasher};
 
+use bulla_simulation::disk::contents::Node;
+use bulla_simulation::disk::{MemoryDisk, store_options};
+use bulla_simulation::voters::identities;
 use bulla_storage::{Identity, Ledger, StorageError, Store, identity};
-use bulla_tests::disk::contents::Node;
-use bulla_tests::disk::{MemoryDisk, store_options};
-use bulla_tests::voters::identities;
 
 /// A server that runs, or one that has not been founded yet.
 pub struct Server {

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use bulla_ledger::{AssetId, ClassId, PartyId, Payload, RecordId, Transfer};
 use bulla_sealing::cosign;
+use bulla_simulation::disk::contents::Contents;
+use bulla_simulation::disk::{MemoryDisk, store_options};
+use bulla_simulation::voters::{identities, key};
 use bulla_storage::{
     Batch, ClosedTable, Closing, GuardError, Item, LogOp, QuarantineReason, ReplayPoint, StorageError, Store, identity,
 };
-use bulla_tests::disk::contents::Contents;
-use bulla_tests::disk::{MemoryDisk, store_options};
-use bulla_tests::voters::{identities, key};
 use uuid::Uuid;
 
 use crate::server::{HOME, ORIGIN, Server};

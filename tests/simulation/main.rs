@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use bulla_tests::simulation::{PLANTED, Planted, Report, Search};
+use bulla_simulation::{PLANTED, Planted, Report, Search};
 use bulla_tests::tell::tell;
 
 fn search(bug: Option<Planted>) -> Search {
@@ -51,7 +51,17 @@ fn planted_bugs_are_found() {
     assert!(missed.is_empty(), "not found: {missed:#?}");
 }
 
+/// Raft's own promises are held against real servers too, not only against the made-up states of their unit tests.
+#[test]
+fn bugs_of_the_log_break_a_promise_of_raft_before_one_of_the_ledger() {
+    for (name, promise) in [("entries", "on a quorum"), ("vote", "terms grow")] {
+        let planted = Planted::named(name).expect("a planted bug");
+        let report = search(Some(planted)).one(planted.found_by);
+        assert!(report.broken.first().is_some_and(|(_, first)| first.contains(promise)), "{name}: {report}");
+    }
+}
+
 const SEEDS: u64 = 60;
-const FAULTS: usize = 16;
-const PROMISES: usize = 10;
+const FAULTS: usize = 18;
+const PROMISES: usize = 11;
 const SEEDS_TO_FIND: u64 = 40;

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use bulla_tests::chance::Chance;
+use bulla_simulation::chance::Chance;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

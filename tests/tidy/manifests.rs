@@ -202,7 +202,7 @@ fn packages() -> Vec<Package> {
 
 fn manifest_paths() -> Vec<String> {
     let mut packages = crates();
-    packages.extend(["tests", "benches", "benches/peers"].map(str::to_owned));
+    packages.extend(["tests", "tests/simulation", "benches", "benches/peers"].map(str::to_owned));
     packages.iter().map(|package| format!("{package}/Cargo.toml")).collect()
 }
 

@@ -24,6 +24,10 @@ pub enum Bug {
     LogKeepsErased,
     /// A server denies what it does not have, whatever the others have.
     DeniesUnasked,
+    /// A table is sealed once most servers have signed it.
+    SealsWithMajority,
+    /// A snapshot does not bring the record ids that are spent.
+    SnapshotWithoutIds,
 }
 
 /// Signs a closed table as it stands in memory, if it is not stored yet.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bulla_ledger::Act;
-use bulla_storage::{Answer, AttestOutcome, Batch, ClosedTable, Closing, ServersOutcome, Store};
+use bulla_storage::{Answer, AttestOutcome, Batch, ClosedTable, Closing, ServersOutcome, Store, planted};
 use futures::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use tokio::sync::{broadcast, mpsc, watch};
@@ -113,6 +113,9 @@ impl StateMachine {
             Content::Attest { height, attestation } => {
                 let outcome = self.store.ledger().attest(height, &attestation);
                 let outcome = outcome.map_err(|error| self.quarantine.told(error))?;
+                if self.workers.have(Bug::SealsWithMajority) {
+                    planted::seal_with_majority(self.store.ledger());
+                }
                 self.report(height, attestation.node_name, &outcome);
                 Ok(Response::Attested(outcome))
             }
@@ -285,6 +288,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let adopt = move || store.ledger().adopt(manifest.upto_height, replay);
         let adopted = self.workers.run(adopt).await.map_err(io::Error::other)?;
         adopted.map_err(|error| self.quarantine.told(error))?;
+        if self.workers.have(Bug::SnapshotWithoutIds) {
+            planted::forget_record_ids(self.store.ledger()).map_err(io::Error::other)?;
+        }
         self.last_applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         let ledger = self.store.ledger();

@@ -50,6 +50,8 @@ mod mend;
 mod newer_commit;
 mod overlay;
 mod packed;
+#[doc(hidden)]
+pub mod planted;
 mod promise;
 mod proven;
 mod quarantine;

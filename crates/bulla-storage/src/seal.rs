@@ -215,7 +215,7 @@ pub(crate) struct Seals {
 pub(crate) struct Waiting {
     table_id: Uuid,
     closed_us: u64,
-    checkpoint: Checkpoint,
+    pub(crate) checkpoint: Checkpoint,
     /// By server, also of those that are not asked any more. One that comes back does not sign again.
     pub(crate) attested: Attestations,
     pub(crate) other_roots: Attestations,
@@ -321,11 +321,14 @@ impl Seals {
                 return;
             }
             let (height, waiting) = lowest.remove_entry();
-            let note = waiting.seal(charter);
-            self.changes.push(SealChange::Sealed(height, note.clone()));
-            self.notes.insert(height, note);
-            self.sealed_height = Some(height);
+            self.sealed(height, waiting.seal(charter));
         }
+    }
+
+    pub(crate) fn sealed(&mut self, height: u64, note: SignedNote) {
+        self.changes.push(SealChange::Sealed(height, note.clone()));
+        self.notes.insert(height, note);
+        self.sealed_height = Some(height);
     }
 }
 

@@ -9,7 +9,7 @@ use bulla_storage::{Batch, Closing, Identity, Item, LogOp, Store, StoreOptions, 
 use tempfile::TempDir;
 use uuid::Uuid;
 
-use crate::voters::{identities, key};
+use bulla_simulation::voters::{identities, key};
 
 /// How the node that left the directory had ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

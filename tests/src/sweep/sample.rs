@@ -2,7 +2,7 @@
 
 use super::flip::{Flip, Original};
 use super::redb_file::Place;
-use crate::chance::Chance;
+use bulla_simulation::chance::Chance;
 
 /// Every bit of every file that `of` says yes to, in groups that are flipped at once.
 ///

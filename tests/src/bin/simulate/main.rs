@@ -10,8 +10,8 @@ use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use bulla_simulation::{Planted, Search, World};
 use bulla_tests::arguments::Arguments;
-use bulla_tests::simulation::{Planted, Search, World};
 
 fn main() -> ExitCode {
     let arguments = Arguments::given();

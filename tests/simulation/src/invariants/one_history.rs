@@ -6,7 +6,7 @@ use bulla_consensus::NodeId;
 use bulla_sealing::Header;
 
 use super::Looked;
-use crate::simulation::server::Server;
+use crate::server::Server;
 
 #[derive(Default)]
 pub struct OneHistory {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bulla_consensus::NodeId;
 
 use super::Looked;
-use crate::simulation::server::Server;
+use crate::server::Server;
 
 #[derive(Default)]
 pub struct Whole {

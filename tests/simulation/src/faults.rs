@@ -27,7 +27,7 @@ pub enum Fault {
     Apart,
     /// A process stops for a while, and goes on as if nothing had been.
     Asleep,
-    /// A clock is set to another time.
+    /// A clock is set to another time; sometimes it then stands still, or goes too fast.
     Clock,
     /// The network becomes better or worse.
     Weather,

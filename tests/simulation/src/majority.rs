@@ -36,7 +36,35 @@ impl World {
         }
         Ok(())
     }
+
+    /// Cuts a follower off in each of the three ways, for ten election times: the leader leads on in its term, also when that
+    /// one is back. Nothing is asked for meanwhile, so no log is longer than the follower's.
+    ///
+    /// # Errors
+    /// When there was an election.
+    pub(super) fn nobody_is_unseated(&mut self) -> Result<(), String> {
+        let count = self.servers.len() as u64;
+        // What the last accident set going ends first: an election, or that a slow disk gives way.
+        (0..CUT_FOR).try_for_each(|_| self.pass())?;
+        let (term, leader) = (self.invariants.term(), self.invariants.leader().ok_or("availability: nobody leads")?);
+        let follower = leader % count + 1;
+        let from_all: Vec<_> = (1..=count).map(|other| (other, follower)).collect();
+        let to_all: Vec<_> = (1..=count).map(|other| (follower, other)).collect();
+        for cut in [[&from_all[..], &to_all].concat(), from_all, vec![(leader, follower), (follower, leader)]] {
+            self.say(&format!("nothing arrives on the ways {cut:?}"));
+            cut.iter().for_each(|(from, to)| self.network.set_link(*from, *to, Link::Silent));
+            (0..CUT_FOR).try_for_each(|_| self.pass())?;
+            self.network.join();
+            (0..CUT_FOR / 4).try_for_each(|_| self.pass())?;
+            if self.invariants.term() != term {
+                return Err(format!("no storm: node {leader} was unseated because node {follower} was cut off"));
+            }
+        }
+        self.heal()
+    }
 }
+
+const CUT_FOR: u64 = 4_000;
 
 /// Ticks within which they record: a client may ask the wrong server some times, for 5 s each.
 const GOES_ON_IN: u64 = 20_000;

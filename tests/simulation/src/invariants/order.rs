@@ -1,7 +1,7 @@
 //! What was asked for after something else had been answered stands behind it.
 
 use super::Looked;
-use crate::simulation::clients::{Acknowledged, Told};
+use crate::clients::{Acknowledged, Told};
 
 pub fn check(told: &mut Told) -> Looked {
     told.acknowledged.sort_by_key(|one| one.leaf_index);

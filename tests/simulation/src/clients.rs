@@ -38,6 +38,8 @@ pub struct Clients {
     holders: BTreeMap<u64, u64>,
     /// Records with a payload that may be erased, if payloads are.
     said: Option<Vec<RecordId>>,
+    /// Requests that were recorded, and where, if they are asked for again long after.
+    recorded: Option<BTreeMap<RecordId, (Transfer, u64)>>,
     /// Of a thousand answers, how many never reach their client.
     pub answers_lost: usize,
     /// Whether they ask for new things.
@@ -62,13 +64,22 @@ struct Want {
 }
 
 impl Clients {
-    /// So many clients, who have payloads erased or not.
-    pub fn new(clients: u64, erase: bool, mut chance: Chance) -> Self {
+    /// So many clients, who have payloads erased or not, and repeat old requests or not.
+    pub fn new(clients: u64, erase: bool, repeat: bool, mut chance: Chance) -> Self {
         let answers_lost = [0, 0, 30, 200][chance.below(4)];
         let client = |number| Client { number, asked: 0, wants: None, rests: 0 };
         let clients = (1..=clients).map(client).collect();
         let (told, holders) = (Told::default(), BTreeMap::new());
-        Self { clients, told, holders, said: erase.then(Vec::new), answers_lost, busy: true, chance }
+        Self {
+            clients,
+            told,
+            holders,
+            said: erase.then(Vec::new),
+            recorded: repeat.then(BTreeMap::new),
+            answers_lost,
+            busy: true,
+            chance,
+        }
     }
 
     /// Whether everybody was answered.
@@ -134,6 +145,14 @@ impl Clients {
             match answer {
                 Answer::Recorded { leaf_index, .. } => {
                     let (leaf_index, sent) = (*leaf_index, want.sent);
+                    let recorded = self.recorded.as_mut().filter(|_| item.payload.is_none());
+                    match recorded.and_then(|recorded| recorded.insert(record_id, (item.transfer, leaf_index))) {
+                        Some((_, before)) if before == leaf_index => continue,
+                        Some((_, before)) => {
+                            return Err(format!("at most once: {record_id:?} stands at {before} and at {leaf_index}"));
+                        }
+                        None => {}
+                    }
                     match (&mut self.said, item.transfer.act) {
                         (Some(said), Act::Amend) => said.push(record_id),
                         (Some(_), Act::Erase) => self.told.erased.extend(item.transfer.subject()),
@@ -182,6 +201,12 @@ impl Clients {
         {
             let erased = said.swap_remove(chance.below(said.len()));
             return Batch { atomic: false, items: vec![plain(Transfer::erase(next_id(), erased))] };
+        }
+        if let Some(recorded) = self.recorded.as_ref().filter(|recorded| !recorded.is_empty())
+            && chance.below(4) == 0
+        {
+            let (transfer, _) = recorded.values().nth(chance.below(recorded.len())).expect("one of them");
+            return Batch { atomic: false, items: vec![plain(*transfer)] };
         }
         let erase = self.said.is_some();
         let items = (0..=chance.below(3)).map(|_| {

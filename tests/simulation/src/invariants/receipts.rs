@@ -4,8 +4,8 @@ use bulla_sealing::verify_receipt;
 use bulla_storage::ReceiptAnswer;
 
 use super::Looked;
-use crate::simulation::clients::Told;
-use crate::simulation::server::Server;
+use crate::clients::Told;
+use crate::server::Server;
 
 pub fn check(server: &Server, told: &Told) -> Looked {
     let mut receipts = 0;

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use bulla_storage::Identity;
 use uuid::Uuid;
 
+use super::TICK;
 use super::faults::Fault;
 use super::network::{Link, Quality};
 use super::world::{HOUR_US, World, at, is_newer};
@@ -88,7 +89,14 @@ impl World {
             Fault::Clock => {
                 let ahead_us = [0, HOUR_US, -HOUR_US, 100_000_000, -50_000][self.chance.below(5)];
                 self.servers[place].ahead_us = ahead_us;
-                if ahead_us > 0 {
+                let tick_us = TICK.as_micros() as i64;
+                let drift_us = [-tick_us, tick_us / 10, 0, 0, 0, 0][self.tick as usize % 6];
+                self.servers[place].drift_us = drift_us;
+                if drift_us != 0 {
+                    let fault = if drift_us < 0 { "ClockStands" } else { "ClockDrifts" };
+                    *self.report.faults.entry(fault.to_owned()).or_default() += 1;
+                }
+                if ahead_us > 0 || drift_us > 0 {
                     self.early.insert(place);
                 }
             }

@@ -6,6 +6,7 @@ mod one_history;
 mod one_holder;
 mod one_leader;
 mod order;
+mod raft;
 mod receipts;
 mod sealed_by_all;
 mod whole;
@@ -26,6 +27,9 @@ pub struct Invariants {
     acknowledged: acknowledged::Acknowledged,
     one_history: one_history::OneHistory,
     one_leader: one_leader::OneLeader,
+    raft: raft::Raft,
+    /// The first of Raft's own promises that was broken. The run goes on, to show what that does to the ledger's.
+    pub broken_in_raft: Option<String>,
     sealed_by_all: sealed_by_all::SealedByAll,
     whole: whole::Whole,
     /// How much each of them has looked at: one that saw nothing holds nothing.
@@ -43,11 +47,19 @@ impl Invariants {
 
     /// Who leads in the newest term that anybody has heard of.
     pub fn leader(&self) -> Option<NodeId> {
-        self.one_leader.newest()
+        self.one_leader.newest().map(|(_, leader)| leader)
+    }
+
+    /// That term.
+    pub fn term(&self) -> Option<u64> {
+        self.one_leader.newest().map(|(term, _)| term)
     }
 
     /// Looks at what the servers have come to in the last tick.
     pub fn look(&mut self, servers: &[Server], told: &Told) -> Result<(), String> {
+        if self.broken_in_raft.is_none() {
+            self.broken_in_raft = self.held("raft", |all| all.raft.look(servers)).err();
+        }
         self.held("one history", |all| all.one_history.look(servers))?;
         self.held("sealed by all", |all| all.sealed_by_all.look(servers))?;
         self.held("whole", |all| all.whole.look(servers))?;
@@ -57,6 +69,7 @@ impl Invariants {
     /// Looks at a server that was started.
     pub fn started(&mut self, server: &Server) -> Result<(), String> {
         self.acknowledged.started(server.node_id());
+        self.raft.started(server.node_id());
         self.sealed_by_all.started(server)
     }
 
@@ -64,6 +77,7 @@ impl Invariants {
     pub fn lost_its_disk(&mut self, node_id: NodeId) {
         self.sealed_by_all.lost_its_disk(node_id);
         self.whole.lost_its_disk(node_id);
+        self.raft.lost_its_disk(node_id);
     }
 
     /// Looks at everything, once all servers have everything.

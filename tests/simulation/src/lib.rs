@@ -10,10 +10,14 @@
 //! What runs is what runs in production: store, sealing, agreement with openraft. Only threads are left out, for their
 //! order is not to be had twice.
 //! A process simulates one world only, and takes every random number from its seed: see the program `simulate`.
+//!
+//! It is a package of its own so that it is compiled optimized, and the other tests are not.
 
 mod accidents;
 mod bugs;
+pub mod chance;
 mod clients;
+pub mod disk;
 mod faults;
 mod invariants;
 mod majority;
@@ -24,6 +28,7 @@ mod report;
 mod search;
 mod server;
 pub mod settings;
+pub mod voters;
 mod world;
 
 use std::time::Duration;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bulla_consensus::NodeId;
-use bulla_storage::Ledger;
+use bulla_storage::{Ledger, StorageError};
 
 use super::Looked;
-use crate::simulation::server::Server;
+use crate::server::Server;
 
 #[derive(Default)]
 pub struct SealedByAll {
@@ -33,8 +33,14 @@ impl SealedByAll {
             }
         }
         let Some(by) = newest else { return Ok(0) };
-        // One that is rebuilt meanwhile tells nobody what it knows.
-        let Some(Ok(Some(note))) = by.ledger().map(Ledger::checkpoint) else { return Ok(0) };
+        let note = match by.ledger().map(Ledger::checkpoint) {
+            Some(Ok(Some(note))) => note,
+            Some(Err(error @ StorageError::Corrupt { .. })) => {
+                return Err(format!("sealed by all: node {} has sealed what it cannot show: {error}", by.node_id()));
+            }
+            // One that is rebuilt meanwhile tells nobody what it knows.
+            _ => return Ok(0),
+        };
         let sealed = self.sealed;
         let has_signed = |name: &str| note.signatures.iter().any(|line| line.name == name);
         // A table that waited while the servers changed is sealed by those of then.

@@ -29,6 +29,8 @@ pub struct Server {
     clock_us: Arc<AtomicU64>,
     /// How far its clock is ahead of the true time, microseconds; may be negative.
     pub ahead_us: i64,
+    /// By how much that grows with each tick.
+    pub drift_us: i64,
     /// The longest time that its disk takes for a piece of work, milliseconds.
     pub disk_ms_max: Arc<AtomicU64>,
     process: Option<Process>,
@@ -71,7 +73,19 @@ impl Server {
         );
         let settings = settings(identity.node_id, servers, clock, workers);
         let lie = bug.and_then(|bug| bug.disk);
-        Self { identity, disk, settings, lie, clock_us, ahead_us: 0, disk_ms_max, process: None, asleep: 0, wakes: 0 }
+        Self {
+            identity,
+            disk,
+            settings,
+            lie,
+            clock_us,
+            ahead_us: 0,
+            drift_us: 0,
+            disk_ms_max,
+            process: None,
+            asleep: 0,
+            wakes: 0,
+        }
     }
 
     pub fn node_id(&self) -> NodeId {
@@ -106,6 +120,7 @@ impl Server {
 
     /// Lets one tick pass.
     pub fn tick(&mut self, tick: u64, true_us: u64) {
+        self.ahead_us += self.drift_us;
         self.clock_us.store(true_us.saturating_add_signed(self.ahead_us), Ordering::Relaxed);
         let Some(process) = &mut self.process else { return };
         if tick < self.wakes {

@@ -5,8 +5,8 @@ use uuid::Uuid;
 use uuid::fmt::Hyphenated;
 
 use super::Looked;
-use crate::simulation::clients::{SAID, Told};
-use crate::simulation::server::Server;
+use crate::clients::{SAID, Told};
+use crate::server::Server;
 
 /// What was said and not erased is found, or nothing would be.
 pub fn check(server: &Server, told: &Told) -> Looked {

@@ -23,7 +23,7 @@ pub struct Planted {
 }
 
 /// All of them.
-pub const PLANTED: [Planted; 15] = [
+pub const PLANTED: [Planted; 17] = [
     code("entries", "log entries are acknowledged before they are durable", 82, "durable", Bug::EntriesNotDurable),
     code("vote", "a vote is given and not written down", 13, "one leader", Bug::VoteNotWritten),
     code("no-guard", "a root is signed without the guard", 1, "signed once", Bug::GuardLeftOut),
@@ -32,6 +32,14 @@ pub const PLANTED: [Planted; 15] = [
     code("own-order", "a server applies requests in an order of its own", 1, "durable", Bug::OwnOrder),
     code("erased-log", "erased payloads stay in the files of the log", 19, "erased", Bug::LogKeepsErased),
     code("unasked", "a server denies what it does not have, whatever the others have", 4, "read", Bug::DeniesUnasked),
+    code(
+        "majority",
+        "a table is sealed with the signatures of most servers",
+        1,
+        "sealed by all",
+        Bug::SealsWithMajority,
+    ),
+    code("no-ids", "a snapshot does not bring the record ids that are spent", 1, "durable", Bug::SnapshotWithoutIds),
     disk("log-sync", "the log is never durable", 2, "restart", Lie::LeavesOut(".segment")),
     disk("rows-sync", "the rows of blocks are never durable", 2, "whole", Lie::LeavesOut("ledger.redb")),
     disk("block-sync", "blocks are renamed before they are durable", 2, "whole", Lie::LeavesOut(".block.partial")),

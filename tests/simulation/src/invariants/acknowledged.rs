@@ -7,8 +7,8 @@ use bulla_ledger::RecordId;
 use bulla_storage::Ledger;
 
 use super::Looked;
-use crate::simulation::clients::Told;
-use crate::simulation::server::Server;
+use crate::clients::Told;
+use crate::server::Server;
 
 #[derive(Default)]
 pub struct Acknowledged {

@@ -22,7 +22,8 @@ impl OneLeader {
         }
     }
 
-    pub fn newest(&self) -> Option<NodeId> {
-        self.leaders.last_key_value().map(|(_term, leader)| *leader)
+    /// The newest term, and who leads in it.
+    pub fn newest(&self) -> Option<(u64, NodeId)> {
+        self.leaders.last_key_value().map(|(term, leader)| (*term, *leader))
     }
 }

@@ -81,7 +81,7 @@ impl World {
             forgetful: None,
             copies: BTreeMap::new(),
             network: Network::new(next()),
-            clients: Clients::new(plan.clients, is_newer(seed), next()),
+            clients: Clients::new(plan.clients, is_newer(seed), is_thorough(seed), next()),
             operators: is_newer(seed).then(|| Operators::new(Chance::new(seed))),
             reader: has_reader(seed).then(|| Reader::new(Chance::new(!seed))),
             is_healing: false,
@@ -98,15 +98,15 @@ impl World {
     /// Runs to the end.
     pub fn run(mut self) -> Report {
         let healed = self.go_wrong().and_then(|()| self.heal());
-        let broken = healed.and_then(|()| self.most_go_on()).and_then(|()| self.heal()).and_then(|()| {
+        let calm = healed.and_then(|()| if is_thorough(self.seed) { self.nobody_is_unseated() } else { Ok(()) });
+        let broken = calm.and_then(|()| self.most_go_on()).and_then(|()| self.heal()).and_then(|()| {
             self.say("everything is looked at");
             self.invariants.at_the_end(&self.servers, &mut self.clients.told)
         });
         if let Err(broken) = &broken {
-            self.say(&format!("BROKEN: {broken}"));
+            self.broke(broken);
         }
         let blocks = self.servers.iter().filter_map(|server| server.ledger()?.sealed_height()).max();
-        let after = self.time();
         Report {
             runs: 1,
             seconds: (TICK * self.tick as u32).as_secs(),
@@ -116,7 +116,6 @@ impl World {
             blocks: blocks.map_or(0, |height| height + 1),
             looked: self.invariants.looked.into_iter().map(|(promise, count)| (promise.to_owned(), count)).collect(),
             trace: self.trace.finish(),
-            broken: broken.err().map(|what| (self.seed, format!("{after}{what}"))).into_iter().collect(),
             ..self.report
         }
     }
@@ -136,7 +135,7 @@ impl World {
     }
 
     /// All is well from now on: everybody must be answered, and all that is recorded must be sealed on every server.
-    fn heal(&mut self) -> Result<(), String> {
+    pub(super) fn heal(&mut self) -> Result<(), String> {
         self.say("everything is healed");
         self.is_healing = true;
         self.ends.clear();
@@ -145,7 +144,7 @@ impl World {
         for server in &mut self.servers {
             server.disk.set_trouble(None);
             server.disk_ms_max.store(5, Ordering::Relaxed);
-            (server.ahead_us, server.wakes) = (0, 0);
+            (server.ahead_us, server.drift_us, server.wakes) = (0, 0, 0);
         }
         // Most clocks tell the time. If most were ahead, what was closed by them is signed when that time has come.
         if self.early.len() > self.plan.servers as usize / 2 {
@@ -189,7 +188,12 @@ impl World {
             let found = reader.tick(self.tick, &self.servers, &self.clients.told)?;
             *self.invariants.looked.entry("read").or_default() += found;
         }
-        self.invariants.look(&self.servers, &self.clients.told)?;
+        let was_broken = self.invariants.broken_in_raft.is_some();
+        let looked = self.invariants.look(&self.servers, &self.clients.told);
+        if let Some(broken) = self.invariants.broken_in_raft.clone().filter(|_| !was_broken) {
+            self.broke(&broken);
+        }
+        looked?;
         self.see_who_remembers();
         self.see_who_stopped();
         Ok(())
@@ -339,8 +343,9 @@ impl World {
         format!("clients done: {}; {}", self.clients.are_done(), servers.join("; "))
     }
 
-    fn time(&self) -> String {
-        at(self.tick, "")
+    fn broke(&mut self, promise: &str) {
+        self.say(&format!("BROKEN: {promise}"));
+        self.report.broken.push((self.seed, at(self.tick, promise)));
     }
 
     pub(super) fn say(&mut self, what: &str) {
@@ -358,6 +363,12 @@ pub(super) fn is_newer(seed: u64) -> bool {
 /// Whether somebody reads in the run of a seed: in one of eight, so that the others stay what they were.
 fn has_reader(seed: u64) -> bool {
     matches!(seed % 16, 0 | 4)
+}
+
+/// Whether clients ask again for what was answered long ago, and the run ends with cuts that must cost no election: in one
+/// of eight, likewise.
+fn is_thorough(seed: u64) -> bool {
+    seed % 8 == 1
 }
 
 /// A server that the ledger has not.

@@ -3,6 +3,7 @@
 //! A target takes any bytes. It must return, soon and without a panic; what it accepts must be written again as the same
 //! bytes, so that nothing has two forms. `tests/fuzz` runs them all.
 
+mod applied;
 mod corpus;
 mod mutate;
 mod refit;

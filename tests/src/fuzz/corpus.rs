@@ -43,7 +43,7 @@ pub fn keep(kind: &str, target: &str, bytes: &[u8]) -> PathBuf {
 /// When they cannot be read.
 pub fn seeds() -> Vec<Vec<u8>> {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut seeds = Vec::new();
+    let mut seeds: Vec<Vec<u8>> = super::applied::stories().collect();
     collect(&tests.join("golden"), &mut seeds);
     collect(&tests.join("../crates/bulla-sealing/tests/golden"), &mut seeds);
     let home = tempfile::tempdir().expect("a temporary directory");

@@ -1,6 +1,6 @@
 //! Mutation of inputs: small changes, the same ones from the same seed.
 
-use crate::chance::Chance;
+use bulla_simulation::chance::Chance;
 
 /// Changes inputs.
 #[derive(Debug)]

@@ -18,10 +18,11 @@ use bulla_storage::accepted as storage;
 pub type Target = fn(&[u8]) -> bool;
 
 /// Every target with its name, which is also that of its directory in the corpus.
-pub const TARGETS: [(&str, Target); 38] = [
+pub const TARGETS: [(&str, Target); 39] = [
     ("add-checkpoint", |bytes| {
         same(bytes, AddCheckpoint::parse(bytes).ok().map(|request| request.to_text().into_bytes()))
     }),
+    ("applied", super::applied::applied),
     ("asset-row", |bytes| same(bytes, Asset::decode(bytes).ok().map(|row| row.encode().to_vec()))),
     ("attestation", |bytes| same(bytes, Attestation::decode(bytes).ok().map(|read| read.encode()))),
     ("block-file", block_file),

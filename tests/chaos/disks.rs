@@ -117,6 +117,33 @@ async fn a_server_whose_disk_fails_says_so_and_ends_and_the_others_go_on_until_i
     until("all three seal it", async || client.receipt(recorded.record_id, false).await.ok()).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_whose_disk_is_too_slow_for_its_elections_warns_and_refuses_shorter_ones() {
+    let slow = |ms: u32| {
+        let delay = format!("--inject=fsync,fdatasync:delay_enter={}", ms * 1_000);
+        let watched = "strace --daemonize --follow-forks --seccomp-bpf --output=/dev/null --trace=fsync,fdatasync";
+        watched.split(' ').map(str::to_owned).chain([delay]).collect::<Vec<_>>()
+    };
+    if !can(&["strace", "--output=/dev/null", "true"]).await {
+        return skipped("there is no program strace, or it may not watch a server");
+    }
+    let mut cluster = ProcessCluster::prepare(PROGRAM, 3).await;
+    cluster.start_server(1).await;
+    cluster.stop_server(1).await;
+    cluster.run_through(slow(210));
+    cluster.start_server(1).await;
+    assert!(cluster.log(1).contains("elections may never end"), "{}", cluster.log(1));
+    cluster.kill(1).await;
+
+    cluster.run_through(slow(30));
+    cluster.reconfigure(|config| {
+        (config.raft.heartbeat_ms, config.raft.election_ms_min, config.raft.election_ms_max) = (20, 100, 200);
+    });
+    let refused = cluster.run(&["serve", "--node", "2"]).await;
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && said.contains("ms for an fsync, and `election_ms_min` is 100"), "{said}");
+}
+
 /// Power cuts are tried on disks of the tests' own. This is about the real one, whose cache nobody can lose on purpose.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_that_gets_its_name_has_it_on_the_disk_before_the_next_step() {

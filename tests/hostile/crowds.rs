@@ -3,7 +3,7 @@
 use bulla_client::Stage;
 use bulla_tests::hostile::connect;
 use bulla_tests::processes::ProcessCluster;
-use bulla_tests::rights::can;
+use bulla_tests::rights::{can, skipped};
 use futures::future::join_all;
 use tokio::net::TcpStream;
 
@@ -19,7 +19,7 @@ const OTHER_FILES: u32 = 512;
 async fn ten_thousand_silent_callers_keep_nobody_out() {
     let crowd = CROWD.min(descriptors().await - OTHER_FILES);
     if crowd < CROWD {
-        eprintln!("only {crowd} callers in place of {CROWD}: this user may not have more files open");
+        skipped(&format!("only {crowd} callers in place of {CROWD}: this user may not have more files open"));
     }
     let mut cluster = ProcessCluster::prepare(PROGRAM, 1).await;
     let mut config = cluster.config().clone();

@@ -96,14 +96,31 @@ impl ProcessCluster {
 
     /// The same through a command that becomes the server, such as `prlimit --nofile=300`.
     pub async fn start_server_through(&mut self, through: &[&str], node_id: u64) {
-        let mut server = self.serve(through, node_id).stdout(Stdio::piped()).spawn().expect("the program starts");
+        let own = Some(self.own_config(node_id)).filter(|own| own.exists());
+        let server = self.serve(through, node_id, &own.unwrap_or_else(|| "cluster.toml".into())).await;
+        self.servers.insert(node_id, server);
+    }
+
+    /// Starts another process as a server that runs, by a configuration of its own. It ends when it is dropped.
+    pub async fn start_second(&self, node_id: u64, config: &ClusterConfig) -> Child {
+        let path = self.directory.path().join("second.toml");
+        std::fs::write(&path, config.to_toml()).expect("a configuration file");
+        self.serve(&[], node_id, &path).await
+    }
+
+    async fn serve(&self, through: &[&str], node_id: u64, config: &Path) -> Child {
+        let log = std::fs::File::options().create(true).append(true).open(self.log_path(node_id));
+        let mut command = self.command(through);
+        command.args(["--json", "serve", "--node", &node_id.to_string(), "--config"]);
+        command.arg(self.directory.path().join(config)).stdin(Stdio::null()).stderr(log.expect("a log file"));
+        let mut server = command.stdout(Stdio::piped()).spawn().expect("the program starts");
         let mut lines = BufReader::new(server.stdout.take().expect("a pipe")).lines();
         let line = lines.next_line().await.expect("readable");
         let ready = line.is_some_and(|line| line.contains("ready"));
         assert!(ready, "server {node_id} did not start:\n{}", self.log(node_id));
         // The pipe must go on being read, or the server's next line would fail.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
-        self.servers.insert(node_id, server);
+        server
     }
 
     /// From its next start on, a server has a configuration of its own: one that names other ways to its peers.
@@ -113,19 +130,6 @@ impl ProcessCluster {
 
     fn own_config(&self, node_id: u64) -> PathBuf {
         self.directory.path().join(format!("node-{node_id}.toml"))
-    }
-
-    fn serve(&self, through: &[&str], node_id: u64) -> Command {
-        let log = std::fs::File::options().create(true).append(true).open(self.log_path(node_id));
-        let own = Some(self.own_config(node_id)).filter(|own| own.exists());
-        let config = own.unwrap_or_else(|| self.directory.path().join("cluster.toml"));
-        let mut command = self.command(through);
-        command
-            .args(["--json", "serve", "--node", &node_id.to_string(), "--config"])
-            .arg(config)
-            .stdin(Stdio::null())
-            .stderr(log.expect("a log file"));
-        command
     }
 
     fn command(&self, through: &[&str]) -> Command {

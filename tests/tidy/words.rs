@@ -24,10 +24,11 @@ const GLOSSARY_LINE: &str = "Never: token, wallet, mint, smart contract, tx.";
 
 /// Here nothing is waited for: callers pause between two calls, and links and servers take their time. The last one is the
 /// limited wait for an event that all others use, which asks again.
-const MAY_PAUSE: [&str; 7] = [
+const MAY_PAUSE: [&str; 8] = [
     "crates/bulla-api/tests/http_client.rs",
     "tests/cluster/fenced_process.rs",
     "tests/src/chaos/fault.rs",
+    "tests/src/chaos/mishaps.rs",
     "tests/src/chaos/links.rs",
     "tests/src/chaos/load.rs",
     "tests/src/hostile.rs",

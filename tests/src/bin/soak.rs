@@ -1,8 +1,8 @@
 //! Real servers for hours, in which everything goes wrong again and again while callers go on calling.
 //!
 //! `cargo run --release -p bulla-tests --bin soak -- --hours 8`, or `--rounds 1` for a few minutes; then `--servers 5` for
-//! more than three, and `--json`. Prints a page in Markdown, or a line for machines. Ends with 1 when a promise was broken,
-//! and with 2 when something could not go wrong on this machine. With any other beginning it is the program `bulla`, for
+//! more than three. Prints a page in Markdown; `--json FILE` writes the same for machines. Ends with 1 when a promise was
+//! broken, and with 2 when something could not go wrong on this machine. With any other beginning it is the program `bulla`, for
 //! the servers of a soak are this program too.
 
 use std::any::Any;
@@ -25,9 +25,9 @@ fn main() -> ExitCode {
     let servers = number("--servers").unwrap_or(3.0) as usize;
     let runtime = tokio::runtime::Runtime::new().expect("threads");
     let report = runtime.block_on(soak(servers, rounds, time));
-    match arguments.has("--json") {
-        true => println!("{}", report.to_json()),
-        false => println!("{report}"),
+    println!("{report}");
+    if let Some(path) = arguments.value::<String>("--json") {
+        std::fs::write(path, format!("{}\n", report.to_json())).expect("the file of --json can be written");
     }
     match (&report.broken, report.is_complete()) {
         (Some(_), _) => ExitCode::from(1),
@@ -46,7 +46,9 @@ async fn soak(servers: usize, rounds: u64, time: Duration) -> Report {
         if began.elapsed() >= time {
             break;
         }
-        let ended = AssertUnwindSafe(soak.round(&mut report)).catch_unwind().await;
+        let ended = AssertUnwindSafe(soak.round(&mut report, if round == 1 { FIRST_CUTS } else { LATER_CUTS }))
+            .catch_unwind()
+            .await;
         report.broken = ended.err().map(|panic| words(&*panic));
         report.time = began.elapsed();
         eprintln!("round {round} ended after {:.0?}", report.time);
@@ -62,3 +64,8 @@ fn words(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
     text.unwrap_or("a check failed without a word").to_owned()
 }
+
+/// How long a leader sleeps and each cut lasts in the first round: longer than any request waits.
+const FIRST_CUTS: Duration = Duration::from_secs(60);
+/// And in the others: some election times.
+const LATER_CUTS: Duration = Duration::from_secs(5);

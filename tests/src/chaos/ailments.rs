@@ -1,7 +1,8 @@
-//! What ails one server alone: a disk that fails, a kill in the middle of a write, a clock that is wrong.
+//! What ails one server alone: a disk that fails or is slow, a kill in the middle of a write, a clock that is wrong.
 
 use std::path::PathBuf;
 use std::process::Stdio;
+use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
@@ -12,6 +13,14 @@ use tokio::process::{Child, Command};
 /// Why that cannot be had here.
 pub async fn fail_disk(pid: u32) -> Result<Child, String> {
     at_fsync(pid, &[], "error=EIO").await
+}
+
+/// From now on, every fsync of this process takes so much longer, for as long as what is returned is kept.
+///
+/// # Errors
+/// Why that cannot be had here.
+pub async fn slow_disk(pid: u32, by: Duration) -> Result<Child, String> {
+    at_fsync(pid, &[], &format!("delay_enter={}", by.as_micros())).await
 }
 
 /// Kills this process when one of its threads comes to its `nth` fsync of these files, if what is returned is kept so long.

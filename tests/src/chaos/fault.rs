@@ -1,21 +1,18 @@
 //! What goes wrong, and what is seen of it while callers go on calling.
 
-use std::fs::{File, remove_dir_all, remove_file};
 use std::time::Duration;
 
-use bulla_client::{Client, ClientError, ClientOptions, PartyRequest, Stage};
-use rustix::fs::{FallocateFlags, fallocate, statvfs};
-use tokio::task::JoinSet;
-
-use super::ailments::{fail_disk, hour_behind};
+use super::ailments::{fail_disk, hour_behind, kill_at_fsync, slow_disk};
 use super::links::Flow;
 use super::load::Load;
 use super::site::Site;
 use crate::embedded::until;
-use crate::hostile::Hostile;
 
 /// Answers that must come while a fault lasts, or after it: enough to show that it is not only the last ones on their way.
 pub const ENOUGH: u64 = 40;
+
+/// Answers by which it can be told how long the slowest of a hundred take.
+pub(super) const MANY: u64 = 1_000;
 
 /// Something that goes wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +25,10 @@ pub enum Fault {
     FollowerKilled,
     /// The leader is killed.
     LeaderKilled,
+    /// The leader is killed between writing and syncing, whatever it is that it writes.
+    KilledAtFsync,
+    /// The leader is killed, and thousands of callers come to the others at once.
+    CallersComeBack,
     /// All are killed at once.
     AllKilled,
     /// All lose their power at once, and with it what they have not synced.
@@ -40,10 +41,22 @@ pub enum Fault {
     LeaderUnheard,
     /// Two followers do not reach each other.
     FollowersApart,
+    /// The leader and one follower do not reach each other.
+    LeaderApart,
+    /// Packets are lost between all, and now and then a connection.
+    LossyNetwork,
     /// All are far away from each other.
     SlowNetwork,
     /// The clock of a follower is an hour behind.
     ClockBehind,
+    /// A follower is removed from the ledger, and added again.
+    ServersChange,
+    /// A follower is started a second time, with a copy of its directory.
+    Doubled,
+    /// A follower is started with an old copy of its directory.
+    OldCopy,
+    /// The disk of the leader takes more than half a second for each fsync.
+    DiskSlow,
     /// The disk of the leader fails.
     DiskFails,
     /// A follower loses its disk, and is replaced by one with a new disk.
@@ -56,41 +69,57 @@ pub enum Fault {
 
 impl Fault {
     /// All of them, in the order in which they happen.
-    pub const ALL: [Fault; 16] = [
+    pub const ALL: [Fault; 24] = [
         Fault::Nothing,
         Fault::HostileCallers,
         Fault::RollingRestart,
         Fault::FollowerKilled,
         Fault::LeaderKilled,
+        Fault::KilledAtFsync,
+        Fault::CallersComeBack,
         Fault::AllKilled,
         Fault::PowerCut,
         Fault::LeaderSleeps,
         Fault::LeaderCutOff,
         Fault::LeaderUnheard,
         Fault::FollowersApart,
+        Fault::LeaderApart,
+        Fault::LossyNetwork,
         Fault::SlowNetwork,
         Fault::ClockBehind,
+        Fault::ServersChange,
+        Fault::Doubled,
+        Fault::OldCopy,
+        Fault::DiskSlow,
         Fault::DiskFails,
         Fault::DiskLost,
         Fault::DiskFull,
     ];
 
-    /// Makes it happen, sees that callers are answered as they should be, and puts an end to it.
+    /// Makes it happen, sees that callers are answered as they should be, and puts an end to it. A sleep or a cut lasts
+    /// `at_least` so long.
     ///
     /// # Errors
     /// Why it cannot happen on this machine.
     ///
     /// # Panics
     /// When callers are not answered, or a server does not do what it should.
-    pub async fn happen(self, site: &mut Site, load: &Load) -> Result<(), String> {
+    pub async fn happen(self, site: &mut Site, load: &Load, at_least: Duration) -> Result<(), String> {
+        let lasts = async || {
+            tokio::time::sleep(at_least).await;
+            load.goes_on(ENOUGH).await;
+        };
         match self {
             Fault::Nothing => load.goes_on(MANY).await,
             Fault::RollingRestart => {
+                let failed = load.failed();
                 for node_id in site.servers() {
                     site.cluster.stop_server(node_id).await;
                     load.goes_on(ENOUGH).await;
                     site.cluster.start_server(node_id).await;
+                    site.takes_part(node_id).await;
                 }
+                assert_eq!(load.failed(), failed, "the attempts of a client are enough for a rolling restart");
             }
             Fault::FollowerKilled => {
                 let (_, follower) = site.roles().await;
@@ -100,6 +129,13 @@ impl Fault {
                 let (leader, _) = site.roles().await;
                 site.killed(leader, load).await;
             }
+            Fault::KilledAtFsync => {
+                let (leader, _) = site.roles().await;
+                let _killing = kill_at_fsync(site.cluster.pid(leader), &[], 3).await?;
+                assert_eq!(site.cluster.ends(leader).await, None, "{}", site.cluster.log(leader));
+                site.cluster.start_server(leader).await;
+            }
+            Fault::CallersComeBack => site.callers_come_back(load).await,
             Fault::AllKilled => {
                 site.kill_all().await;
                 site.start_all().await;
@@ -108,7 +144,7 @@ impl Fault {
             Fault::LeaderSleeps => {
                 let (leader, _) = site.roles().await;
                 site.cluster.signal(leader, "STOP").await;
-                load.goes_on(ENOUGH).await;
+                lasts().await;
                 site.cluster.signal(leader, "CONT").await;
             }
             Fault::LeaderCutOff | Fault::LeaderUnheard => {
@@ -119,7 +155,7 @@ impl Fault {
                         site.links.set(other, leader, Flow::Cut);
                     }
                 }
-                load.goes_on(ENOUGH).await;
+                lasts().await;
             }
             Fault::FollowersApart => {
                 let (leader, follower) = site.roles().await;
@@ -127,7 +163,17 @@ impl Fault {
                     site.links.set(follower, other, Flow::Cut);
                     site.links.set(other, follower, Flow::Cut);
                 }
-                load.goes_on(ENOUGH).await;
+                lasts().await;
+            }
+            Fault::LeaderApart => {
+                let (leader, follower) = site.roles().await;
+                site.links.set(leader, follower, Flow::Cut);
+                site.links.set(follower, leader, Flow::Cut);
+                lasts().await;
+            }
+            Fault::LossyNetwork => {
+                site.links.set_all(Flow::Lossy);
+                load.goes_on(5 * ENOUGH).await;
             }
             Fault::SlowNetwork => {
                 site.links.set_all(Flow::Slow(Duration::from_millis(20)));
@@ -141,6 +187,15 @@ impl Fault {
                 load.goes_on(ENOUGH).await;
                 site.cluster.stop_server(follower).await;
                 site.cluster.start_server(follower).await;
+            }
+            Fault::ServersChange => site.servers_change(load).await,
+            Fault::Doubled => site.doubled(load).await,
+            Fault::OldCopy => site.old_copy(load).await,
+            Fault::DiskSlow => {
+                let (leader, _) = site.roles().await;
+                let _slow = slow_disk(site.cluster.pid(leader), Duration::from_millis(600)).await?;
+                until("another server leads", async || (site.cluster.leader().await != leader).then_some(())).await;
+                load.goes_on(ENOUGH).await;
             }
             Fault::DiskFails => {
                 let (leader, _) = site.roles().await;
@@ -159,93 +214,3 @@ impl Fault {
         Ok(())
     }
 }
-
-impl Site {
-    async fn killed(&mut self, node_id: u64, load: &Load) {
-        self.cluster.kill(node_id).await;
-        load.goes_on(ENOUGH).await;
-        self.cluster.start_server(node_id).await;
-    }
-
-    async fn kill_all(&mut self) {
-        for node_id in self.servers() {
-            self.cluster.kill(node_id).await;
-        }
-    }
-
-    async fn start_all(&mut self) {
-        for node_id in self.servers() {
-            self.cluster.start_server(node_id).await;
-        }
-    }
-
-    async fn power_cut(&mut self) -> Result<(), String> {
-        self.disk.as_ref().map_err(String::clone)?.cut_power().await;
-        self.kill_all().await;
-        self.disk.as_ref().expect("it was there").restore_power().await;
-        self.start_all().await;
-        Ok(())
-    }
-
-    async fn disk_lost(&mut self, load: &Load) {
-        let (_, follower) = self.roles().await;
-        self.cluster.kill(follower).await;
-        remove_dir_all(self.data_dir(follower)).expect("a data directory");
-        load.goes_on(ENOUGH).await;
-        let node = follower.to_string();
-        self.cluster
-            .succeed(&["init", "--config", "cluster.toml", "--keys", "keys", "--node", &node, "--replace"])
-            .await;
-        self.cluster.start_server(follower).await;
-    }
-
-    async fn disk_full(&self) -> Result<(), String> {
-        let disk = self.disk.as_ref().map_err(String::clone)?.seen_at();
-        let room = statvfs(&disk).expect("a file system");
-        let room = room.f_bavail * room.f_frsize - self.cluster.config().storage.disk_reserve_bytes / 2;
-        let filler = File::create(disk.join("filler")).expect("a file");
-        fallocate(&filler, FallocateFlags::empty(), 0, room).expect("as much as was free");
-        let client = Client::new(ClientOptions { attempts_max: 1, ..ClientOptions::new(self.cluster.urls()) });
-        let client = client.expect("endpoints");
-        until("writes are refused for want of room", async || {
-            let party = PartyRequest { record_id: None, party: "Nobody".into(), event_time: None, payload: None };
-            match client.enroll(party, Stage::Recorded).await {
-                Err(ClientError::Refused(problem)) => (problem.code == "disk_full").then_some(()),
-                _ => None,
-            }
-        })
-        .await;
-        drop(filler);
-        remove_file(disk.join("filler")).expect("the file");
-        Ok(())
-    }
-
-    async fn hostile_callers(&self, load: &Load) {
-        let mut calls = JoinSet::new();
-        for hostile in PATIENT.repeat(HOSTILE_OF_A_KIND) {
-            for node in &self.cluster.config().nodes {
-                let server = node.http.to_string().parse().expect("a loopback address");
-                let comes_in = BETWEEN_HOSTILE * calls.len() as u32;
-                calls.spawn(async move {
-                    tokio::time::sleep(comes_in).await;
-                    loop {
-                        hostile.call(server).await;
-                        tokio::time::sleep(BETWEEN_CALLS).await;
-                    }
-                });
-            }
-        }
-        load.goes_on(MANY).await;
-    }
-}
-
-/// Answers by which it can be told how long the slowest of a hundred take.
-const MANY: u64 = 1_000;
-/// Those who live from a server's patience. Others take as much processor time as they give, and here all share two.
-const PATIENT: [Hostile; 6] =
-    [Hostile::Silent, Hostile::SlowHead, Hostile::SlowBody, Hostile::HalfClosed, Hostile::Deaf, Hostile::Garbage];
-const HOSTILE_OF_A_KIND: usize = 10;
-/// They come in one after the other, as callers do.
-const BETWEEN_HOSTILE: Duration = Duration::from_millis(5);
-/// For those whose calls are soon over.
-const BETWEEN_CALLS: Duration = Duration::from_millis(100);

@@ -25,6 +25,8 @@ pub struct Answered {
 /// How callers fared while something went wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fared {
+    /// How long that was.
+    pub lasted: Duration,
     /// The longest time in which nobody was answered.
     pub silence: Duration,
     /// How long 99 of 100 calls took at most.
@@ -46,7 +48,11 @@ impl History {
         let mut answered: Vec<Instant> = [began].into_iter().chain(calls().map(|call| call.answered)).collect();
         answered.sort();
         let silences = answered.windows(2).map(|pair| pair[1] - pair[0]);
-        Fared { silence: silences.max().expect("somebody was answered"), p99: took[(took.len() - 1) * 99 / 100] }
+        Fared {
+            lasted: ended - began,
+            silence: silences.max().expect("somebody was answered"),
+            p99: took[(took.len() - 1) * 99 / 100],
+        }
     }
 
     /// All that was acknowledged stands at every server where it was said, in an order that fits the clock; all of it is

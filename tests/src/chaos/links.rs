@@ -17,6 +17,8 @@ pub enum Flow {
     Open,
     /// Each piece of them arrives so much later.
     Slow(Duration),
+    /// One piece in ten is lost, and comes when it is sent again; with one in a hundred the connection is lost.
+    Lossy,
     /// They wait until the way is open again, as what is lost is sent again and again.
     Cut,
 }
@@ -104,7 +106,14 @@ async fn join(
 
 async fn carry(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin, mut flow: watch::Receiver<Flow>) {
     let mut piece = vec![0; 64 << 10];
-    while let Ok(length @ 1..) = from.read(&mut piece).await {
+    for number in 1_u64.. {
+        let Ok(length @ 1..) = from.read(&mut piece).await else { return };
+        if *flow.borrow() == Flow::Lossy && number % 10 == 0 {
+            if number % 100 == 0 {
+                return;
+            }
+            tokio::time::sleep(SENT_AGAIN_AFTER).await;
+        }
         if !arrives(&mut flow).await || to.write_all(&piece[..length]).await.is_err() {
             return;
         }
@@ -121,3 +130,6 @@ async fn arrives(flow: &mut watch::Receiver<Flow>) -> bool {
     }
     true
 }
+
+/// The least that Linux waits for an acknowledgement.
+const SENT_AGAIN_AFTER: Duration = Duration::from_millis(200);

@@ -18,8 +18,14 @@ const PARTIES: [&str; 2] = ["Central stores", "Workshop"];
 /// Callers at work.
 pub struct Load {
     callers: JoinSet<Vec<Answered>>,
-    answered: Arc<AtomicU64>,
-    stop: Arc<AtomicBool>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Default)]
+struct Shared {
+    answered: AtomicU64,
+    failed: AtomicU64,
+    stop: AtomicBool,
 }
 
 impl Load {
@@ -42,8 +48,7 @@ impl Load {
             payload: None,
         };
         first.define(class, Stage::Recorded).await.expect("a class");
-        let (answered, stop) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
-        let mut load = Load { callers: JoinSet::new(), answered, stop };
+        let mut load = Load { callers: JoinSet::new(), shared: Arc::default() };
         for caller in 0..callers {
             let asset = AssetRequest {
                 record_id: known(ASSET, caller),
@@ -56,21 +61,28 @@ impl Load {
             first.register(asset, Stage::Recorded).await.expect("a thing");
             let series = (u64::from(round) << 32) + 1 + caller as u64;
             let caller = Caller { client: client(urls, caller), thing: thing(caller), series };
-            load.callers.spawn(caller.call(load.answered.clone(), load.stop.clone()));
+            load.callers.spawn(caller.call(load.shared.clone()));
         }
         load
     }
 
     /// Waits until `count` more calls were answered.
     pub async fn goes_on(&self, count: u64) {
-        let before = self.answered.load(Ordering::Relaxed);
-        until("callers are answered", async || (self.answered.load(Ordering::Relaxed) >= before + count).then_some(()))
-            .await;
+        let before = self.shared.answered.load(Ordering::Relaxed);
+        until("callers are answered", async || {
+            (self.shared.answered.load(Ordering::Relaxed) >= before + count).then_some(())
+        })
+        .await;
+    }
+
+    /// How often a client has given up so far, after all its attempts.
+    pub fn failed(&self) -> u64 {
+        self.shared.failed.load(Ordering::Relaxed)
     }
 
     /// Lets every caller finish what it asked for.
     pub async fn end(self) -> History {
-        self.stop.store(true, Ordering::Relaxed);
+        self.shared.stop.store(true, Ordering::Relaxed);
         History(self.callers.join_all().await.into_iter().flatten().collect())
     }
 }
@@ -97,7 +109,8 @@ struct Caller {
 }
 
 impl Caller {
-    async fn call(self, answered: Arc<AtomicU64>, stop: Arc<AtomicBool>) -> Vec<Answered> {
+    async fn call(self, shared: Arc<Shared>) -> Vec<Answered> {
+        let Shared { answered, failed, stop } = &*shared;
         let mut calls = Vec::new();
         // In the end its thing is where it was.
         while !stop.load(Ordering::Relaxed) || calls.len() % 2 == 1 {
@@ -116,7 +129,10 @@ impl Caller {
                     Ok(recorded) => break recorded,
                     // The thing is where the caller left it, so the ledger has no reason to refuse.
                     Err(ClientError::Refused(problem)) if !problem.retryable => panic!("refused: {problem:?}"),
-                    Err(_) => tokio::time::sleep(BEFORE_ASKING_AGAIN).await,
+                    Err(_) => {
+                        failed.fetch_add(1, Ordering::Relaxed);
+                        tokio::time::sleep(BEFORE_ASKING_AGAIN).await;
+                    }
                 }
             };
             calls.push(Answered { record_id, leaf_index: recorded.leaf_index, sent, answered: Instant::now() });

@@ -7,12 +7,13 @@ mod history;
 mod keeper;
 mod links;
 mod load;
+mod mishaps;
 mod own_disk;
 mod report;
 mod site;
 mod soak;
 
-pub use ailments::{fail_disk, hour_behind, kill_at_fsync};
+pub use ailments::{fail_disk, hour_behind, kill_at_fsync, slow_disk};
 pub use cables::{Cables, host};
 pub use fault::{ENOUGH, Fault};
 pub use history::{Answered, Fared, History};

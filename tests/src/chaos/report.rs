@@ -57,9 +57,10 @@ impl Report {
     /// The same as the page.
     pub fn to_json(&self) -> Value {
         let faults = self.faults.iter().map(|(fault, fared)| {
-            let [silence, p99] = columns(fared).map(|times| times.map(|time| time.as_secs_f64() * 1e3));
+            let [silence, p99, lasted] = columns(fared).map(|times| times.map(|time| time.as_secs_f64() * 1e3));
             let told = json!({
                 "times": fared.len(),
+                "lasted_ms": { "median": lasted[0], "max": lasted[1] },
                 "silence_ms": { "median": silence[0], "max": silence[1] },
                 "p99_ms": { "median": p99[0], "max": p99[1] },
             });
@@ -97,11 +98,11 @@ impl fmt::Display for Report {
         }
         writeln!(
             f,
-            "| what went wrong | times | nobody was answered for | 99 of 100 calls took at most |\n|---|---|---|---|"
+            "| what went wrong | times | it lasted | nobody was answered for | 99 of 100 calls took at most |\n|---|---|---|---|---|"
         )?;
         for (fault, fared) in &self.faults {
-            let [silence, p99] = columns(fared).map(|[median, max]| format!("{median:.1?}, at most {max:.1?}"));
-            writeln!(f, "| {fault:?} | {} | {silence} | {p99} |", fared.len())?;
+            let [silence, p99, lasted] = columns(fared).map(|[median, max]| format!("{median:.1?}, at most {max:.1?}"));
+            writeln!(f, "| {fault:?} | {} | {lasted} | {silence} | {p99} |", fared.len())?;
         }
         writeln!(f, "\nTimes are medians of all rounds, and the most of any.\n")?;
         for why in self.not_run() {
@@ -120,12 +121,12 @@ impl fmt::Display for Report {
     }
 }
 
-/// Of the longest silences and of the slowest calls: the median and the most.
-fn columns(fared: &[Fared]) -> [[Duration; 2]; 2] {
+/// Of the longest silences, of the slowest calls and of how long it lasted: the median and the most.
+fn columns(fared: &[Fared]) -> [[Duration; 2]; 3] {
     let of = |what: fn(&Fared) -> Duration| {
         let mut times: Vec<Duration> = fared.iter().map(what).collect();
         times.sort();
         [times[times.len() / 2], *times.last().expect("it happened")]
     };
-    [of(|fared| fared.silence), of(|fared| fared.p99)]
+    [of(|fared| fared.silence), of(|fared| fared.p99), of(|fared| fared.lasted)]
 }

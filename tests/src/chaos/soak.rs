@@ -1,6 +1,6 @@
 //! Rounds in which everything goes wrong once.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::fault::Fault;
 use super::load::Load;
@@ -20,17 +20,18 @@ impl Soak {
         Soak { site: Site::start(program, servers).await, round: 0 }
     }
 
-    /// Has every fault happen once while callers go on calling, then checks all that they were told.
+    /// Has every fault happen once while callers go on calling, then checks all that they were told. Sleeps and cuts last
+    /// `at_least` so long.
     ///
     /// # Panics
     /// When a promise is broken.
-    pub async fn round(&mut self, report: &mut Report) {
+    pub async fn round(&mut self, report: &mut Report, at_least: Duration) {
         report.servers = self.site.servers().len();
         let load = Load::start(&self.site.cluster.urls(), CALLERS, self.round).await;
         let mut happened = Vec::new();
         for fault in Fault::ALL {
             let began = Instant::now();
-            match fault.happen(&mut self.site, &load).await {
+            match fault.happen(&mut self.site, &load, at_least).await {
                 Ok(()) => happened.push((fault, began, Instant::now())),
                 Err(why) => report.cannot_happen(fault, why),
             }

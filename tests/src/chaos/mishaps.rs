@@ -1,0 +1,200 @@
+//! The faults that take more than a few steps: what is done to the servers of a site, and waited for.
+
+use std::fs::{File, remove_dir_all, remove_file, rename};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use bulla_api::ports::free_ports;
+use bulla_client::{Client, ClientError, ClientOptions, PartyRequest, Stage};
+use bulla_node::config::ClusterConfig;
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::process::Command;
+use tokio::task::JoinSet;
+
+use super::fault::{ENOUGH, MANY};
+use super::load::Load;
+use super::site::Site;
+use crate::embedded::until;
+use crate::hostile::Hostile;
+use crate::http::get;
+
+impl Site {
+    pub(super) async fn killed(&mut self, node_id: u64, load: &Load) {
+        self.cluster.kill(node_id).await;
+        load.goes_on(ENOUGH).await;
+        self.cluster.start_server(node_id).await;
+    }
+
+    pub(super) async fn kill_all(&mut self) {
+        for node_id in self.servers() {
+            self.cluster.kill(node_id).await;
+        }
+    }
+
+    pub(super) async fn start_all(&mut self) {
+        for node_id in self.servers() {
+            self.cluster.start_server(node_id).await;
+        }
+    }
+
+    pub(super) async fn power_cut(&mut self) -> Result<(), String> {
+        self.disk.as_ref().map_err(String::clone)?.cut_power().await;
+        self.kill_all().await;
+        self.disk.as_ref().expect("it was there").restore_power().await;
+        self.start_all().await;
+        Ok(())
+    }
+
+    /// Waits until a server has all that the others had acknowledged by now.
+    pub(super) async fn takes_part(&self, node_id: u64) {
+        let address = self.cluster.config().node(node_id).expect("a server").http.to_string();
+        let read = async || get(&address, "/v1/classes", &[("bulla-read", "linearizable")]).await.status;
+        until("the server takes part", async || (read().await == 200).then_some(())).await;
+    }
+
+    pub(super) async fn callers_come_back(&mut self, load: &Load) {
+        let (leader, _) = self.roles().await;
+        self.cluster.kill(leader).await;
+        let mut crowd = JoinSet::new();
+        for node_id in self.others(leader).repeat(COME_BACK_TO_EACH) {
+            let address = self.cluster.config().node(node_id).expect("a server").http.to_string();
+            // Some find no room, which is as it should be.
+            crowd.spawn(async move {
+                let mut caller = TcpStream::connect(&address).await?;
+                caller
+                    .write_all(
+                        format!("GET /readyz HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n").as_bytes(),
+                    )
+                    .await?;
+                caller.read_to_end(&mut Vec::new()).await
+            });
+        }
+        load.goes_on(ENOUGH).await;
+        drop(crowd);
+        self.cluster.start_server(leader).await;
+    }
+
+    pub(super) async fn servers_change(&self, load: &Load) {
+        let (_, follower) = self.roles().await;
+        for change in ["remove", "add"] {
+            self.cluster.succeed(&["cluster", change, &format!("node-{follower}")]).await;
+            load.goes_on(ENOUGH).await;
+        }
+        self.takes_part(follower).await;
+    }
+
+    /// Copies the directory of a follower while it is stopped; which one it is, and where the copy is.
+    async fn copy_follower(&mut self) -> (u64, PathBuf) {
+        let (_, follower) = self.roles().await;
+        self.cluster.stop_server(follower).await;
+        let copy = self.data_dir(follower).with_extension(COPY);
+        let copied = Command::new("cp").arg("-a").args([&self.data_dir(follower), &copy]).status().await;
+        assert!(copied.expect("the program cp").success());
+        self.cluster.start_server(follower).await;
+        self.takes_part(follower).await;
+        (follower, copy)
+    }
+
+    pub(super) async fn doubled(&mut self, load: &Load) {
+        let (follower, copy) = self.copy_follower().await;
+        let alarms = || {
+            self.others(follower)
+                .iter()
+                .map(|other| self.cluster.log(*other).matches("a second process").count())
+                .sum::<usize>()
+        };
+        let before = alarms();
+        let mut config = self.cluster.config().clone();
+        let elsewhere = ClusterConfig::local(&copy, &free_ports(1).expect("free ports")).nodes.remove(0);
+        let node = config.nodes.iter_mut().find(|node| node.id == follower).expect("a server");
+        (node.http, node.peer, node.data) = (elsewhere.http, elsewhere.peer, node.data.with_extension(COPY));
+        let second = Client::new(ClientOptions::new([format!("http://{}", node.http)])).expect("an endpoint");
+        let mut process = self.cluster.start_second(follower, &config).await;
+        until("the second process is refused", async || {
+            second.cluster().await.ok()?.quarantine.filter(|told| told.waits_for.contains("stop one of the two"))
+        })
+        .await;
+        assert!(alarms() > before, "the others say so too");
+        load.goes_on(ENOUGH).await;
+        self.takes_part(follower).await;
+        process.kill().await.expect("it can be killed");
+        remove_dir_all(copy).expect("the copy");
+    }
+
+    pub(super) async fn old_copy(&mut self, load: &Load) {
+        let (follower, copy) = self.copy_follower().await;
+        load.goes_on(ENOUGH).await;
+        self.cluster.kill(follower).await;
+        remove_dir_all(self.data_dir(follower)).expect("a data directory");
+        rename(copy, self.data_dir(follower)).expect("the copy");
+        let before = self.cluster.log(follower).len();
+        self.cluster.start_server(follower).await;
+        until("it is told", async || self.cluster.log(follower)[before..].contains("an old copy").then_some(())).await;
+        self.takes_part(follower).await;
+    }
+
+    pub(super) async fn disk_lost(&mut self, load: &Load) {
+        let (_, follower) = self.roles().await;
+        self.cluster.kill(follower).await;
+        remove_dir_all(self.data_dir(follower)).expect("a data directory");
+        load.goes_on(ENOUGH).await;
+        let node = follower.to_string();
+        self.cluster
+            .succeed(&["init", "--config", "cluster.toml", "--keys", "keys", "--node", &node, "--replace"])
+            .await;
+        self.cluster.start_server(follower).await;
+    }
+
+    pub(super) async fn disk_full(&self) -> Result<(), String> {
+        let disk = self.disk.as_ref().map_err(String::clone)?.seen_at();
+        let room = statvfs(&disk).expect("a file system");
+        let room = room.f_bavail * room.f_frsize - self.cluster.config().storage.disk_reserve_bytes / 2;
+        let filler = File::create(disk.join("filler")).expect("a file");
+        fallocate(&filler, FallocateFlags::empty(), 0, room).expect("as much as was free");
+        let client = Client::new(ClientOptions { attempts_max: 1, ..ClientOptions::new(self.cluster.urls()) });
+        let client = client.expect("endpoints");
+        until("writes are refused for want of room", async || {
+            let party = PartyRequest { record_id: None, party: "Nobody".into(), event_time: None, payload: None };
+            match client.enroll(party, Stage::Recorded).await {
+                Err(ClientError::Refused(problem)) => (problem.code == "disk_full").then_some(()),
+                _ => None,
+            }
+        })
+        .await;
+        drop(filler);
+        remove_file(disk.join("filler")).expect("the file");
+        Ok(())
+    }
+
+    pub(super) async fn hostile_callers(&self, load: &Load) {
+        let mut calls = JoinSet::new();
+        for hostile in PATIENT.repeat(HOSTILE_OF_A_KIND) {
+            for node in &self.cluster.config().nodes {
+                let server = node.http.to_string().parse().expect("a loopback address");
+                let comes_in = BETWEEN_HOSTILE * calls.len() as u32;
+                calls.spawn(async move {
+                    tokio::time::sleep(comes_in).await;
+                    loop {
+                        hostile.call(server).await;
+                        tokio::time::sleep(BETWEEN_CALLS).await;
+                    }
+                });
+            }
+        }
+        load.goes_on(MANY).await;
+    }
+}
+
+/// Those who live from a server's patience. Others take as much processor time as they give, and here all share two.
+const PATIENT: [Hostile; 6] =
+    [Hostile::Silent, Hostile::SlowHead, Hostile::SlowBody, Hostile::HalfClosed, Hostile::Deaf, Hostile::Garbage];
+const HOSTILE_OF_A_KIND: usize = 10;
+/// They come in one after the other, as callers do.
+const BETWEEN_HOSTILE: Duration = Duration::from_millis(5);
+/// For those whose calls are soon over.
+const BETWEEN_CALLS: Duration = Duration::from_millis(100);
+const COME_BACK_TO_EACH: usize = 1_000;
+/// What the name of a copy of a data directory ends with.
+const COPY: &str = "copy";

@@ -1,4 +1,4 @@
-//! The server that leads fails in part only: its disk is slow, or neither fails nor answers, or one of its tasks is gone.
+//! A server fails in part only: its disk is slow, or neither fails nor answers, or one of its tasks is gone.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use crate::blocks_suite::settings;
 use crate::consensus::Consensus;
+use crate::event::Event;
 use crate::local::LocalNetwork;
 use crate::submit_error::SubmitError;
 use crate::transport::NodeId;
@@ -112,6 +113,36 @@ async fn a_leader_whose_disk_is_slow_gives_way_only_to_a_quick_one() {
     servers[quick as usize - 1].disk_ms.store(1, Ordering::Relaxed);
     assert_eq!(leader_and_term_after(MINUTE / 2).await, (Some(leader), term), "that one was, lately");
     assert_eq!(leader_and_term_after(MINUTE).await, (Some(quick), term + 1));
+}
+
+/// It used to be sent blocks for as long as anything was recorded: by the time it had them, the log began later.
+#[tokio::test(start_paused = true)]
+async fn a_follower_that_needed_blocks_gets_back_to_the_log_while_recording_goes_on() {
+    let network = LocalNetwork::default();
+    let mut servers = Vec::new();
+    for node_id in 1..=SERVERS {
+        servers.push(start(node_id, &network, 400).await);
+    }
+    let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
+    let (away, asked) = (leader % 3 + 1, servers[leader as usize - 1].node.clone());
+    let follower = &servers[away as usize - 1];
+    follower.disk_ms.store(50, Ordering::Relaxed);
+    network.set_cut(away, true);
+    let load = tokio::spawn(async move {
+        for number in 0.. {
+            enroll(&asked, number).await.expect("two of three record");
+            sleep(Duration::from_millis(10)).await;
+        }
+    });
+    sleep(Duration::from_secs(2)).await;
+    network.set_cut(away, false);
+    sleep(Duration::from_secs(8)).await;
+
+    let mut events = follower.node.engine.events.subscribe();
+    let closes_a_table_itself = async { while !matches!(events.recv().await, Ok(Event::Closed { .. })) {} };
+    timeout(Duration::from_secs(1), closes_a_table_itself).await.expect("it applies entries");
+    assert!(!load.is_finished());
+    load.abort();
 }
 
 #[tokio::test(start_paused = true)]

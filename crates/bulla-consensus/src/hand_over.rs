@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver;
+use openraft::{Instant as _, RaftMetrics};
 use tokio::time::{sleep, timeout};
 
 use crate::consensus::Consensus;
@@ -98,7 +98,7 @@ impl Consensus {
             tracing::debug!(leader, %error, "the leader did not hand over");
         }
         let limit = Duration::from_millis(2 * settings.election_ms_max);
-        let leads = |metrics: &openraft::RaftMetrics<TypeConfig>| metrics.current_leader == Some(to);
+        let leads = |metrics: &RaftMetrics<TypeConfig>| metrics.current_leader == Some(to);
         let led = self.engine.raft.wait(Some(limit)).metrics(leads, "the server that was named leads").await;
         led.map(drop).map_err(|_late| HandOverError::NotTakenOver { name })
     }
@@ -120,7 +120,7 @@ impl Consensus {
     }
 }
 
-/// A peer that let so many heartbeats pass is not asked to lead.
+/// A peer that let so many heartbeats pass is not asked to lead, nor waited for.
 const HEARTBEATS_MISSED: u64 = 3;
 
 /// A server that could lead next. Of two, the greater is the better one.
@@ -145,24 +145,27 @@ impl Engine {
 
     /// The best of the voters that were heard lately, if this node leads.
     pub(crate) fn successor(&self) -> Option<Successor> {
-        let (me, lately) =
-            (self.settings.node_id, Duration::from_millis(HEARTBEATS_MISSED * self.settings.heartbeat_ms));
         let voters = self.raft_voters();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let near = metrics.last_log_index.map(|last| last.saturating_sub(self.settings.lag_entries_max));
-        let others = metrics.replication.iter().flatten().filter(|(node_id, _)| {
-            let heard = metrics.heartbeat.as_ref().and_then(|heard| heard.get(node_id).cloned().flatten());
-            let votes = voters.iter().all(|voters| voters.contains(node_id));
-            **node_id != me && votes && heard.is_some_and(|at| at.elapsed() <= lately)
-        });
-        let successors = others.map(|(&node_id, matched)| {
-            let matched_index = matched.map(|log_id| log_id.index);
+        let others = self.answering(&metrics).filter(|(node_id, _)| voters.iter().all(|set| set.contains(node_id)));
+        let successors = others.map(|(node_id, matched_index)| {
             let ready = self.heard.lately(node_id).filter(|word| word.has_room && matched_index >= near);
             let is_fit = ready.is_some_and(|word| !word.is_slow);
             Successor { is_ready: ready.is_some(), is_fit, matched_index, node_id }
         });
-        successors.max().filter(|_| metrics.current_leader == Some(me))
+        successors.max().filter(|_| metrics.current_leader == Some(self.settings.node_id))
+    }
+
+    /// The others that have answered this leader lately, each with the last entry that it is known to have.
+    pub(crate) fn answering(&self, metrics: &RaftMetrics<TypeConfig>) -> impl Iterator<Item = (NodeId, Option<u64>)> {
+        let lately = Duration::from_millis(HEARTBEATS_MISSED * self.settings.heartbeat_ms);
+        let answering = metrics.replication.iter().flatten().filter(move |(node_id, _)| {
+            let heard = metrics.heartbeat.as_ref().and_then(|heard| heard.get(node_id).cloned().flatten());
+            **node_id != self.settings.node_id && heard.is_some_and(|at| at.elapsed() <= lately)
+        });
+        answering.map(|(node_id, matched)| (*node_id, matched.map(|log_id| log_id.index)))
     }
 
     /// Has the server `successor` lead instead of this one, which leads; waits at most an election time for it. If it does
@@ -176,7 +179,7 @@ impl Engine {
         tracing::info!(successor, "hands over to another server");
         if self.raft.trigger().transfer_leader(successor).await.is_ok() {
             let limit = Duration::from_millis(self.settings.election_ms_max);
-            let others_lead = |metrics: &openraft::RaftMetrics<TypeConfig>| metrics.current_leader != Some(me);
+            let others_lead = |metrics: &RaftMetrics<TypeConfig>| metrics.current_leader != Some(me);
             let _in_time = self.raft.wait(Some(limit)).metrics(others_lead, "another server leads").await;
         }
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use openraft::LogIdOptionExt;
 use openraft::async_runtime::watch::WatchReceiver;
+use tokio::time::Instant;
 
 use crate::engine::Engine;
 use crate::heal::told;
@@ -31,6 +32,20 @@ impl Engine {
         purged.map_err(told)?;
         self.log_tail.flush().await.map_err(told)
     }
+
+    /// Whether the first `superfluous` entries stay for now, and `since` when. They do from when a follower that answers needs
+    /// blocks until it has those entries too, [`FOLLOWER_WAITED_FOR`] at most. Else the log would begin later by the time it
+    /// has the blocks, and it would need more, for as long as anything is recorded.
+    fn waits_for_a_follower(&self, superfluous: u64, since: &mut Option<Instant>) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let least = self.answering(&metrics).map(|(_, matched_index)| matched_index.map_or(0, |index| index + 1)).min();
+        let Some(least) = least.filter(|least| *least < superfluous) else { return false };
+        if least < metrics.purged.next_index() {
+            since.get_or_insert_with(Instant::now);
+        }
+        since.is_some_and(|since| since.elapsed() < FOLLOWER_WAITED_FOR)
+    }
 }
 
 /// Has Raft forget what its snapshot holds, but for the entries that are kept for slow followers, until the node stops.
@@ -38,13 +53,13 @@ impl Engine {
 /// A leader puts off a purge while it sends those entries. Of two purges that were asked for, Raft keeps the longer one; one
 /// that it planned itself would take the place of that, and erased payloads would stay in the log.
 pub(crate) async fn keep_log_short(engine: Arc<Engine>) {
-    let (mut metrics, mut asked) = (engine.raft.metrics(), 0);
+    let (mut metrics, mut asked, mut waits_since) = (engine.raft.metrics(), 0, None);
     loop {
         let superfluous =
             metrics.borrow_watched().snapshot.next_index().saturating_sub(engine.settings.lag_entries_max);
         let next = async {
-            if superfluous >= asked + PURGED_TOGETHER {
-                asked = superfluous;
+            if superfluous >= asked + PURGED_TOGETHER && !engine.waits_for_a_follower(superfluous, &mut waits_since) {
+                (asked, waits_since) = (superfluous, None);
                 engine.raft.trigger().purge_log(superfluous - 1).await.ok()?;
             }
             metrics.changed().await.ok()
@@ -59,6 +74,9 @@ pub(crate) async fn keep_log_short(engine: Arc<Engine>) {
         }
     }
 }
+
+/// The log grows by what is recorded in so long. A follower that takes longer lacks fewer blocks the next time.
+const FOLLOWER_WAITED_FOR: Duration = Duration::from_secs(10);
 
 /// The fewest entries for which a purge is worth its write.
 const PURGED_TOGETHER: u64 = 16;

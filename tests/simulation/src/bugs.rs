@@ -46,7 +46,7 @@ pub const PLANTED: [Planted; 17] = [
     disk("names-sync", "blocks are named before their directory is durable", 2, "whole", Lie::LeavesOut("blocks")),
     disk("guard-sync", "the guard is never durable", 5, "signed once", Lie::LeavesOut("guard.log")),
     disk("home-sync", "the names in the data directory are never durable", 2, "sealed by all", Lie::LeavesOut("/data")),
-    disk("hidden-failure", "a write that failed is taken for done", 79, "whole", Lie::HidesFailures),
+    disk("hidden-failure", "a write that failed is taken for done", 113, "whole", Lie::HidesFailures),
 ];
 
 impl Planted {

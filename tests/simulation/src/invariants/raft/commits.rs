@@ -26,8 +26,9 @@ impl Commits {
     ) -> Result<(), String> {
         if let Some(id) = state.committed {
             if self.terms.last_key_value().is_none_or(|(last, _)| *last < id.index) {
-                let most_had =
-                    |set: &BTreeSet<NodeId>| 2 * set.iter().filter(|one| logs.had(**one, id)).count() > set.len();
+                // A leader may write an entry, commit it, store its block and purge it, all within one tick.
+                let had = |one: &&NodeId| logs.had(**one, id) || (**one == node_id && state.purged >= Some(id.index));
+                let most_had = |set: &BTreeSet<NodeId>| 2 * set.iter().filter(had).count() > set.len();
                 if !voters().iter().any(most_had) {
                     return Err(format!(
                         "on a quorum: node {node_id} takes {id:?} for committed, and most disks lack it"

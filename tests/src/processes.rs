@@ -259,3 +259,16 @@ impl ProcessCluster {
         self.directory.path().join(format!("node-{node_id}.log"))
     }
 }
+
+/// The logs go with the directory, and a test that failed is understood by them.
+impl Drop for ProcessCluster {
+    fn drop(&mut self) {
+        for node in self.config.nodes.iter().filter(|_| std::thread::panicking()) {
+            let log = self.log(node.id);
+            let last: Vec<&str> = log.lines().skip(log.lines().count().saturating_sub(LINES_TOLD)).collect();
+            eprintln!("the end of the log of {}:\n{}", node.name, last.join("\n"));
+        }
+    }
+}
+
+const LINES_TOLD: usize = 40;

@@ -185,8 +185,16 @@ impl PeerHandler for Counting {
 ///
 /// # Panics
 /// After [`PATIENCE`], naming what never came true.
-pub async fn until<T>(claim: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
-    let answered = tokio::time::timeout(PATIENCE, async {
+pub async fn until<T>(claim: &str, ask: impl AsyncFnMut() -> Option<T>) -> T {
+    until_within(PATIENCE, claim, ask).await
+}
+
+/// The same for what may take longer.
+///
+/// # Panics
+/// After `limit`.
+pub async fn until_within<T>(limit: Duration, claim: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
+    let answered = tokio::time::timeout(limit, async {
         loop {
             match ask().await {
                 Some(answer) => return answer,

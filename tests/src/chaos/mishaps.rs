@@ -1,6 +1,6 @@
 //! The faults that take more than a few steps: what is done to the servers of a site, and waited for.
 
-use std::fs::{File, remove_dir_all, remove_file, rename};
+use std::fs::{File, read_dir, remove_dir_all, remove_file, rename};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use super::fault::{ENOUGH, MANY};
 use super::load::Load;
 use super::site::Site;
-use crate::embedded::until;
+use crate::embedded::{PATIENCE, until, until_within};
 use crate::hostile::Hostile;
 use crate::http::get;
 
@@ -47,11 +47,13 @@ impl Site {
         Ok(())
     }
 
-    /// Waits until a server has all that the others had acknowledged by now.
+    /// Waits until a server has all that the others had acknowledged by now. It may have to fetch every block for that.
     pub(super) async fn takes_part(&self, node_id: u64) {
         let address = self.cluster.config().node(node_id).expect("a server").http.to_string();
         let read = async || get(&address, "/v1/classes", &[("bulla-read", "linearizable")]).await.status;
-        until("the server takes part", async || (read().await == 200).then_some(())).await;
+        let blocks = read_dir(self.data_dir(self.others(node_id)[0]).join("blocks")).map_or(0, Iterator::count);
+        let limit = PATIENCE + BLOCK_TIME_MAX * blocks as u32;
+        until_within(limit, "the server takes part", async || (read().await == 200).then_some(())).await;
     }
 
     pub(super) async fn callers_come_back(&mut self, load: &Load) {
@@ -195,6 +197,8 @@ const HOSTILE_OF_A_KIND: usize = 10;
 const BETWEEN_HOSTILE: Duration = Duration::from_millis(5);
 /// For those whose calls are soon over.
 const BETWEEN_CALLS: Duration = Duration::from_millis(100);
+/// To fetch and fold in one block, and those that are made meanwhile.
+const BLOCK_TIME_MAX: Duration = Duration::from_millis(300);
 const COME_BACK_TO_EACH: usize = 1_000;
 /// What the name of a copy of a data directory ends with.
 const COPY: &str = "copy";

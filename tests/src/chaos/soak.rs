@@ -40,6 +40,9 @@ impl Soak {
         for (fault, began, ended) in happened {
             report.happened(fault, history.fared(began, ended));
         }
+        for node_id in self.site.servers() {
+            self.site.takes_part(node_id).await;
+        }
         let calls = history.0.len() as u64;
         history.check_everywhere(&self.site.cluster).await;
         report.held(calls, self.site.memory_bytes(), self.site.stored_bytes());

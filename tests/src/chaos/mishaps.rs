@@ -80,6 +80,8 @@ impl Site {
 
     pub(super) async fn servers_change(&self, load: &Load) {
         let (_, follower) = self.roles().await;
+        // It may have been cut off for long, and is not added before it has every block.
+        self.takes_part(follower).await;
         for change in ["remove", "add"] {
             self.cluster.succeed(&["cluster", change, &format!("node-{follower}")]).await;
             load.goes_on(ENOUGH).await;

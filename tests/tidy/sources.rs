@@ -68,14 +68,18 @@ fn every_crate_shows_its_design_to_a_stranger() {
 }
 
 #[test]
-fn three_modules_may_say_unsafe() {
-    let may =
-        ["crates/bulla-sealing/src/two_sha.rs", "tests/src/bin/fuzz/coverage.rs", "tests/src/bin/simulate/entropy.rs"];
+fn four_modules_may_say_unsafe() {
+    let may = [
+        "crates/bulla-sealing/src/sixteen_sha.rs",
+        "crates/bulla-sealing/src/two_sha.rs",
+        "tests/src/bin/fuzz/coverage.rs",
+        "tests/src/bin/simulate/entropy.rs",
+    ];
     let files = rust_files();
     let lifts = files.iter().filter(|file| file.text.contains(concat!("allow(", "unsafe_code)")));
     let elsewhere: Vec<String> =
         lifts.map(|file| file.path.clone()).filter(|path| !may.contains(&path.as_str())).collect();
-    assert_none(&elsewhere, "unsafe code stands in three modules only: see decisions 27, 28 and 38");
+    assert_none(&elsewhere, "unsafe code stands in four modules only: see decisions 27, 28, 38 and 50");
 }
 
 /// The sentence that a file opens with: the first of its first paragraph, on one line.

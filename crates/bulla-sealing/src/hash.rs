@@ -46,8 +46,8 @@ pub fn leaf_hash(leaf: &[u8]) -> Hash {
     hash_prefixed(LEAF_PREFIX, leaf)
 }
 
-/// The leaf hash of each of these leaves, in their order: twice as fast as one after another, where the
-/// processor has instructions for it.
+/// The leaf hash of each of these leaves, in their order: at least twice as fast as one after another, where the
+/// processor has instructions for it or AVX-512.
 ///
 /// ```
 /// use bulla_sealing::{leaf_hash, leaf_hashes};

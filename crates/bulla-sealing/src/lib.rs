@@ -31,6 +31,8 @@ mod run;
 mod seal;
 mod servers;
 mod short_sha;
+#[cfg(target_arch = "x86_64")]
+mod sixteen_sha;
 mod state_map;
 mod state_proof;
 #[cfg(target_arch = "x86_64")]

@@ -65,8 +65,16 @@ pub(crate) fn hash_pairs(prefix: u8, pairs: &[&[Hash; 2]]) -> Vec<Hash> {
     let mut hashes = Vec::with_capacity(pairs.len());
     #[cfg(target_arch = "x86_64")]
     crate::two_sha::pairs(prefix, pairs, &mut hashes);
-    hashes.extend(pairs[hashes.len()..].iter().map(|[left, right]| hash_pair(prefix, left, right)));
+    match &pairs[hashes.len()..] {
+        few if few.len() < 4 => hashes.extend(few.iter().map(|[left, right]| hash_pair(prefix, left, right))),
+        many => hashes.append(&mut hash_each([prefix], many.iter().map(|pair| joined(pair)))),
+    }
     hashes
+}
+
+#[inline]
+fn joined([left, right]: &[Hash; 2]) -> [u8; BLOCK] {
+    [left.0, right.0].as_flattened().try_into().expect("two hashes fill a block")
 }
 
 /// Has memory fetched while something else is hashed, where the processor can be told to.
@@ -79,7 +87,7 @@ pub(crate) fn fetch<T>(_soon_needed: *const T) {
 /// Padded messages of one length that wait to be hashed, as what was just written is slow to read; and the hashes of those
 /// before them.
 struct Gathered {
-    blocks: Blocks<GATHERED>,
+    blocks: Blocks<{ 3 * GATHERED }>,
     used: usize,
     /// Blocks of each message.
     of_message: usize,
@@ -90,13 +98,13 @@ impl Gathered {
     #[inline]
     fn new((least, most): (usize, Option<usize>)) -> Gathered {
         let hashes = Vec::with_capacity(most.unwrap_or(least));
-        Gathered { blocks: [[0; BLOCK]; GATHERED], used: 0, of_message: 2, hashes }
+        Gathered { blocks: [[0; BLOCK]; 3 * GATHERED], used: 0, of_message: 2, hashes }
     }
 
     /// Where the next message goes, which has one to three blocks.
     #[inline]
     fn room(&mut self, blocks: usize) -> &mut [[u8; BLOCK]] {
-        if self.used == GATHERED || self.of_message != blocks {
+        if self.used == blocks * GATHERED || self.of_message != blocks {
             self.hash();
             self.of_message = blocks;
         }
@@ -113,7 +121,10 @@ impl Gathered {
         fn of<const N: usize>(blocks: &[[u8; BLOCK]], hashes: &mut Vec<Hash>) {
             let (messages, before) = (blocks.as_chunks::<N>().0, hashes.len());
             #[cfg(target_arch = "x86_64")]
-            crate::two_sha::padded(messages, hashes);
+            {
+                crate::two_sha::padded(messages, hashes);
+                crate::sixteen_sha::padded(&messages[hashes.len() - before..], hashes);
+            }
             hashes.extend(messages[hashes.len() - before..].iter().map(hash));
         }
         [of::<1>, of::<2>, of::<3>][self.of_message - 1](&self.blocks[..self.used], &mut self.hashes);
@@ -137,14 +148,26 @@ fn hash<const N: usize>(blocks: &Blocks<N>) -> Hash {
 }
 
 pub(crate) const BLOCK: usize = 64;
-/// Blocks that are hashed at once: an even number of messages of one, two or three.
-const GATHERED: usize = 24;
+/// Messages that are hashed at once.
+const GATHERED: usize = 16;
 /// The padding of FIPS 180-4 section 5.1.1: a one bit, zeros, and the length in bits.
 const END_OF_MESSAGE: u8 = 0x80;
 const LENGTH_AT: usize = BLOCK - 8;
 /// FIPS 180-4 section 5.3.3.
 pub(crate) const INITIAL: [u32; 8] =
     [0x6a09_e667, 0xbb67_ae85, 0x3c6e_f372, 0xa54f_f53a, 0x510e_527f, 0x9b05_688c, 0x1f83_d9ab, 0x5be0_cd19];
+/// FIPS 180-4 section 4.2.2.
+#[cfg(target_arch = "x86_64")]
+pub(crate) const ROUND: [u32; 64] = [
+    0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5, 0xd807aa98,
+    0x12835b01, 0x243185be, 0x550c7dc3, 0x72be5d74, 0x80deb1fe, 0x9bdc06a7, 0xc19bf174, 0xe49b69c1, 0xefbe4786,
+    0x0fc19dc6, 0x240ca1cc, 0x2de92c6f, 0x4a7484aa, 0x5cb0a9dc, 0x76f988da, 0x983e5152, 0xa831c66d, 0xb00327c8,
+    0xbf597fc7, 0xc6e00bf3, 0xd5a79147, 0x06ca6351, 0x14292967, 0x27b70a85, 0x2e1b2138, 0x4d2c6dfc, 0x53380d13,
+    0x650a7354, 0x766a0abb, 0x81c2c92e, 0x92722c85, 0xa2bfe8a1, 0xa81a664b, 0xc24b8b70, 0xc76c51a3, 0xd192e819,
+    0xd6990624, 0xf40e3585, 0x106aa070, 0x19a4c116, 0x1e376c08, 0x2748774c, 0x34b0bcb5, 0x391c0cb3, 0x4ed8aa4a,
+    0x5b9cca4f, 0x682e6ff3, 0x748f82ee, 0x78a5636f, 0x84c87814, 0x8cc70208, 0x90befffa, 0xa4506ceb, 0xbef9a3f7,
+    0xc67178f2,
+];
 
 #[cfg(test)]
 mod tests {

@@ -28,6 +28,15 @@ pub(crate) struct Shared {
     pub(crate) changing: Changing,
 }
 
+/// How much a read has to do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Length {
+    /// It looks up a few rows.
+    Short,
+    /// More than that, or as much as its caller likes.
+    Long,
+}
+
 impl Shared {
     pub(crate) fn limits(&self) -> &LimitsSection {
         &self.node.options().limits
@@ -36,6 +45,23 @@ impl Shared {
     /// The longest that a request waits for any one thing, except sealing.
     pub(crate) fn request_time(&self) -> Duration {
         Duration::from_millis(u64::from(self.limits().request_ms_max))
+    }
+
+    /// As [`Shared::read`]; but a short one is done right here, unless another one is: decision 51.
+    ///
+    /// # Errors
+    /// As [`Shared::read`].
+    pub(crate) async fn read_of<T, R>(&self, length: Length, read: R) -> Result<T, ApiError>
+    where
+        T: Send + 'static,
+        R: FnOnce(&Node, &Ledger) -> Result<T, ApiError> + Send + 'static,
+    {
+        if length == Length::Short
+            && let Some(_alone) = self.room.read_here()
+        {
+            return read(&self.node, self.node.ledger());
+        }
+        self.read(read).await
     }
 
     /// Runs `read` on a thread of its own: it may wait for the disk.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bulla_client::{Page, PageQuery, TransferRequest};
 use bulla_node::{Item, Ledger, Node};
 
-use super::app::App;
+use super::app::{App, Length};
 use super::errors::{ApiError, Cause};
 use super::prepare::{Preparation, needs_lookup};
 
@@ -26,10 +26,11 @@ pub(super) async fn prepare(
         let mut preparation = Preparation::new(app.node.ledger_id(), app.node.ledger(), atomic);
         return Ok(requests.iter().map(|request| preparation.item(request)).collect());
     }
+    let length = if requests.len() == 1 { Length::Short } else { Length::Long };
     let requests = Arc::new(requests);
     let attempt = || {
         let requests = requests.clone();
-        app.read(move |node, ledger| {
+        app.read_of(length, move |node, ledger| {
             let mut preparation = Preparation::new(node.ledger_id(), ledger, atomic);
             Ok(requests.iter().map(|request| preparation.item(request)).collect::<Vec<_>>())
         })
@@ -64,12 +65,12 @@ where
 ///
 /// # Errors
 /// As [`until_known`].
-pub(super) async fn read_known<T, R>(app: &App, read: R) -> Result<T, ApiError>
+pub(super) async fn read_known<T, R>(app: &App, length: Length, read: R) -> Result<T, ApiError>
 where
     T: Send + 'static,
     R: Fn(&Node, &Ledger) -> Result<T, ApiError> + Send + Sync + 'static,
 {
-    read_unless(app, read, |_| false).await
+    read_unless(app, length, read, |_| false).await
 }
 
 /// As [`read_known`], for a list: that there is nothing in it is not said either before this node has what its leader has.
@@ -83,10 +84,10 @@ where
     R: Fn(&Node, &Ledger) -> Result<Page<T>, ApiError> + Send + Sync + 'static,
 {
     let is_first = query.after.is_none();
-    read_unless(app, read, |page| is_first && page.items.is_empty() && page.next.is_none()).await
+    read_unless(app, Length::Long, read, |page| is_first && page.items.is_empty() && page.next.is_none()).await
 }
 
-async fn read_unless<T, R>(app: &App, read: R, lacks: impl Fn(&T) -> bool) -> Result<T, ApiError>
+async fn read_unless<T, R>(app: &App, length: Length, read: R, lacks: impl Fn(&T) -> bool) -> Result<T, ApiError>
 where
     T: Send + 'static,
     R: Fn(&Node, &Ledger) -> Result<T, ApiError> + Send + Sync + 'static,
@@ -94,7 +95,7 @@ where
     let read = Arc::new(read);
     let attempt = || {
         let read = read.clone();
-        app.read(move |node, ledger| match read(node, ledger) {
+        app.read_of(length, move |node, ledger| match read(node, ledger) {
             Err(error) if !error.is_absent() => Err(error),
             found => Ok(found),
         })

@@ -6,7 +6,8 @@ use std::time::Duration;
 use bulla_node::config::LimitsSection;
 use bytes::Bytes;
 use metrics::gauge;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use super::errors::{ApiError, Cause, Overload};
 
@@ -29,6 +30,7 @@ pub(crate) struct Room {
     bodies: Arc<Semaphore>,
     bodies_bytes_max: usize,
     reads: Arc<Semaphore>,
+    reads_here: Arc<Semaphore>,
     certificates: Arc<Semaphore>,
     unsent_certificates: Arc<Semaphore>,
 }
@@ -46,6 +48,7 @@ impl Room {
             bodies,
             bodies_bytes_max,
             reads: Arc::new(Semaphore::new(READS_MAX)),
+            reads_here: Arc::new(Semaphore::new(reads_here_max())),
             certificates: Arc::new(Semaphore::new(CERTIFICATES_MAX)),
             unsent_certificates: Arc::new(Semaphore::new(UNSENT_CERTIFICATES_MAX)),
         }
@@ -67,6 +70,11 @@ impl Room {
         one_of(&self.reads, patience, Overload::Reads).await
     }
 
+    /// Leave to read on the thread that answers, if there is some now.
+    pub(super) fn read_here(&self) -> Option<SemaphorePermit<'_>> {
+        self.reads_here.try_acquire().ok()
+    }
+
     /// Room to put a certificate together, and room for it until it is sent, when there is both within `patience`. Whoever
     /// waits for that takes none of the threads that read.
     pub(super) async fn certificate(
@@ -85,6 +93,11 @@ impl Room {
         let certificates = UNSENT_CERTIFICATES_MAX - self.unsent_certificates.available_permits();
         gauge!("bulla_certificates", "node" => node.to_owned()).set(certificates as f64);
     }
+}
+
+/// Half of the threads that answer: the others go on, with Raft's heartbeats too, while these wait for a disk.
+fn reads_here_max() -> usize {
+    Handle::try_current().map_or(0, |runtime| runtime.metrics().num_workers() / 2)
 }
 
 /// The text of a certificate as a body that keeps its room until it is sent, or nobody wants it any more.
@@ -127,6 +140,20 @@ mod tests {
         assert_eq!(room.read(Duration::ZERO).await.unwrap_err().problem().code, "overloaded");
         let (next, ()) = tokio::join!(room.read(patience), async { drop(reading.pop()) });
         assert!(next.is_ok());
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
+    async fn reads_never_take_most_of_the_threads_that_answer() {
+        let room = Room::new(&LimitsSection::default());
+        let reading = room.read_here().expect("one of three");
+        assert!(room.read_here().is_none());
+        drop(reading);
+        assert!(room.read_here().is_some());
+    }
+
+    #[tokio::test]
+    async fn no_read_takes_the_only_thread_that_answers() {
+        assert!(Room::new(&LimitsSection::default()).read_here().is_none());
     }
 
     #[tokio::test]

@@ -7,7 +7,7 @@ use bulla_ledger::{AssetId, PartyId, Rejection};
 use bulla_node::Holding;
 use serde::Deserialize;
 
-use crate::http::app::App;
+use crate::http::app::{App, Length};
 use crate::http::catch_up::{read_known, read_list};
 use crate::http::errors::{ApiError, Fault, Missing};
 use crate::http::extract::{Params, Segment};
@@ -39,7 +39,7 @@ pub(crate) async fn assets(
     (status = "default", body = Problem, content_type = "application/problem+json"),
 ))]
 pub(crate) async fn asset(State(app): State<App>, Segment(named): Segment<Named>) -> Result<Json<AssetView>, ApiError> {
-    read_known(&app, move |node, ledger| {
+    read_known(&app, Length::Short, move |node, ledger| {
         let id = named.asset_id(node.ledger_id())?;
         let asset = ledger.asset(id)?.ok_or(Rejection::UnknownAsset)?;
         Ok(Json(Viewer { ledger_id: node.ledger_id(), ledger }.asset(&asset)?))

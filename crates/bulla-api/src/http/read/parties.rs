@@ -5,7 +5,7 @@ use axum::extract::State;
 use bulla_client::{ClassView, HoldingView, Named, Page, PageQuery, PartyView, Problem};
 use bulla_ledger::{AssetId, ClassId, PartyId, Rejection};
 
-use crate::http::app::App;
+use crate::http::app::{App, Length};
 use crate::http::catch_up::{read_known, read_list};
 use crate::http::errors::{ApiError, Missing};
 use crate::http::extract::{Params, Segment};
@@ -37,7 +37,7 @@ pub(crate) async fn parties(
     (status = "default", body = Problem, content_type = "application/problem+json"),
 ))]
 pub(crate) async fn party(State(app): State<App>, Segment(named): Segment<Named>) -> Result<Json<PartyView>, ApiError> {
-    read_known(&app, move |node, ledger| {
+    read_known(&app, Length::Short, move |node, ledger| {
         let id = named.party_id(node.ledger_id())?;
         let party = ledger.party(id)?.ok_or(Missing::Party)?;
         Ok(Json(Viewer { ledger_id: node.ledger_id(), ledger }.party(&party)?))
@@ -94,7 +94,7 @@ pub(crate) async fn classes(
     (status = "default", body = Problem, content_type = "application/problem+json"),
 ))]
 pub(crate) async fn class(State(app): State<App>, Segment(named): Segment<Named>) -> Result<Json<ClassView>, ApiError> {
-    read_known(&app, move |node, ledger| {
+    read_known(&app, Length::Short, move |node, ledger| {
         let id = named.class_id(node.ledger_id())?;
         let class = ledger.class(id)?.ok_or(Rejection::UnknownClass)?;
         Ok(Json(Viewer { ledger_id: node.ledger_id(), ledger }.class(&class)?))

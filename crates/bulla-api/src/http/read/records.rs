@@ -11,7 +11,7 @@ use bulla_node::{Entry, Ledger, Node, ReceiptAnswer};
 use uuid::Uuid;
 
 use crate::access::Role;
-use crate::http::app::App;
+use crate::http::app::{App, Length};
 use crate::http::caller::Caller;
 use crate::http::catch_up::read_known;
 use crate::http::errors::{ApiError, Fault, Missing};
@@ -37,7 +37,7 @@ pub(crate) async fn record(
     let read = move |node: &Node, ledger: &Ledger| {
         Viewer { ledger_id: node.ledger_id(), ledger }.record(RecordId(id), query.payload)
     };
-    let answer = read_known(&app, read).await?;
+    let answer = read_known(&app, Length::Short, read).await?;
     if let RecordAnswer::Recorded(view) = &answer {
         check_role(&caller, query.payload && view.act == bulla_client::Act::Erase)?;
     }
@@ -62,7 +62,7 @@ pub(crate) async fn receipt(
     Params(query): Params<PayloadQuery>,
 ) -> Result<Response, ApiError> {
     let witnesses = app.witnesses.clone();
-    let (text, erased) = read_known(&app, move |node, ledger| {
+    let (text, erased) = read_known(&app, Length::Long, move |node, ledger| {
         let view = ledger.record(RecordId(id))?.ok_or(Missing::Record)?;
         let Entry::Recorded(record) = view.entry else {
             return Err(Missing::Record.into());

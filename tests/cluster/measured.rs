@@ -18,6 +18,8 @@ async fn a_measurement_of_servers_of_its_own_tells_rates_latencies_and_what_they
     let [recorded_ms, sealed_ms] =
         ["recorded_ms", "sealed_ms"].map(|stage| measured[stage]["p50"].as_f64().expect("a median"));
     assert!(0.0 < recorded_ms && recorded_ms <= sealed_ms, "{told:#}");
+    let between_ms = measured["sealed_after_recorded_ms"]["p50"].as_f64().expect("a median");
+    assert!(0.0 < between_ms && between_ms <= sealed_ms, "{told:#}");
     assert!(measured["read_per_s"].as_f64() > Some(0.0), "{told:#}");
     let each = &told["each_server"];
     assert!(each["disk_bytes"]["blocks"].as_u64() > Some(0), "{told:#}");

@@ -24,7 +24,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bulla_client::Client;
-use futures::future::{join_all, try_join_all};
+use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -36,6 +36,7 @@ use choice::Chance;
 pub(crate) use choice::Choice;
 pub(crate) use comeback::Comeback;
 use course::Course;
+use latencies::Latencies;
 use load::{Answered, Load, Pace};
 pub(crate) use load::{Door, Format};
 pub(crate) use machine::{Limits, Taken, bytes_on_disk, taken};
@@ -67,6 +68,8 @@ pub(crate) struct Wanted {
 pub(crate) struct Measured {
     recorded: Course,
     sealed: Course,
+    /// How long after its answer each transfer was seen sealed.
+    unsealed: Latencies,
     /// Questions, if any were asked.
     read: Option<Course>,
     /// Of what was recorded, that of the callers who sent one at a time beside the others, if any did.
@@ -132,13 +135,20 @@ pub(crate) async fn measure(
         bar.finish_and_clear();
         Ok::<_, Failure>(answered)
     };
-    let readers = (extent.callers..).zip(&of_readers);
-    let readers =
-        readers.map(|(reader, client)| readers::ask(client, extent, question, Chance::new(reader), watched.clone()));
-    let readers = try_join_all(readers.collect::<Vec<_>>());
+    let mut readers = JoinSet::new();
+    for (reader, client) in (extent.callers..).zip(of_readers) {
+        readers.spawn(readers::ask(client, extent, question, Chance::new(reader), watched.clone()));
+    }
+    let readers = async {
+        let mut read = Vec::new();
+        while let Some(ended) = readers.join_next().await {
+            read.append(&mut ended.expect("no reader panics")?);
+        }
+        Ok(read)
+    };
     let sealed = sealing::watch(&watcher, watched.clone());
     let (answered, read, sealed) = tokio::try_join!(callers, readers, sealed)?;
-    let measured = Measured::of(&answered, [&read.concat(), &of_singles], &sealed, began);
+    let measured = Measured::of(&answered, [&read, &of_singles], &sealed, began);
     check::positions(extent, &shares, &watcher).await?;
     Ok(measured)
 }
@@ -164,17 +174,19 @@ async fn furnish(extent: Extent, clients: &[Client]) -> Result<(), Failure> {
 impl Measured {
     fn of(answered: &[Answered], beside: [&[(Instant, Instant)]; 2], seen: &Sealed, began: Instant) -> Measured {
         let (mut recorded, mut sealed) = (Course::new(began), Course::new(began));
+        let mut unsealed = Latencies::new();
         for one in answered {
             recorded.add(one.transfers, one.due, one.recorded);
             let (_, at) = seen.range(one.height..).next().expect("it was waited for until the last was sealed");
             sealed.add(one.transfers, one.due, *at);
+            unsealed.add(at.saturating_duration_since(one.recorded), one.transfers);
         }
         let [read, singles] = beside.map(|times| {
             let mut course = Course::new(began);
             times.iter().for_each(|(asked, answered)| course.add(1, *asked, *answered));
             (!times.is_empty()).then_some(course)
         });
-        Measured { recorded, sealed, read, singles }
+        Measured { recorded, sealed, unsealed, read, singles }
     }
 
     pub(crate) fn transfers(&self) -> u64 {
@@ -198,6 +210,7 @@ impl Measured {
             "sealed_per_s": self.sealed.rate().round(),
             "recorded_ms": self.recorded.latencies.to_json(),
             "sealed_ms": self.sealed.latencies.to_json(),
+            "sealed_after_recorded_ms": self.unsealed.to_json(),
             "recorded_each_second": self.recorded.each_second,
             "sealed_each_second": self.sealed.each_second,
             "singles_per_s": self.singles.as_ref().map(|singles| singles.rate().round()),
@@ -213,10 +226,11 @@ impl Measured {
         let read = self.read.as_ref().map_or(String::new(), |read| format!("read      {}\n", words(read)));
         let singles = self.singles.as_ref().map_or(String::new(), |singles| format!("singles   {}\n", words(singles)));
         format!(
-            "{} transfers, each of them where it must be\nrecorded  {}\nsealed    {}\n{singles}{read}",
+            "{} transfers, each of them where it must be\nrecorded  {}\nsealed    {}\nbetween the two         {}\n{singles}{read}",
             self.transfers(),
             words(&self.recorded),
-            words(&self.sealed)
+            words(&self.sealed),
+            self.unsealed.words()
         )
     }
 }

@@ -29,14 +29,14 @@ pub(crate) enum Question {
 /// # Errors
 /// When a question is not answered.
 pub(crate) async fn ask(
-    client: &Client,
+    client: Client,
     extent: Extent,
     question: Question,
     mut chance: Chance,
     last: watch::Receiver<Option<u64>>,
 ) -> Result<Vec<(Instant, Instant)>, Failure> {
     let mut answered = Vec::new();
-    while last.borrow().is_none() {
+    while answered.is_empty() || last.borrow().is_none() {
         let asked = Instant::now();
         let mut any = |of| extent.choice.below(of, &mut chance);
         let (asset, party) = match extent.goods {

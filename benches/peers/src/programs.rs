@@ -16,6 +16,7 @@ pub enum Program {
     Bulla,
     Tigerbeetle,
     Etcd,
+    Immudb,
     Postgresql,
 }
 
@@ -26,6 +27,7 @@ impl Program {
             Program::Bulla => "bulla",
             Program::Tigerbeetle => "tigerbeetle",
             Program::Etcd => "etcd",
+            Program::Immudb => "immudb",
             Program::Postgresql => "postgresql",
         }
     }
@@ -36,6 +38,7 @@ impl Program {
             Program::Bulla => "run `cargo build --release --bin bulla`, or name it with --bulla FILE",
             Program::Tigerbeetle => "name it with --peer tigerbeetle=FILE",
             Program::Etcd => "install it (Debian: etcd-server), or name it with --peer etcd=FILE",
+            Program::Immudb => "name it with --peer immudb=FILE",
             Program::Postgresql => "install it (Debian: postgresql), or name its server with --peer postgresql=FILE",
         }
     }
@@ -46,7 +49,8 @@ impl Program {
             Program::Bulla => &["bulla"],
             Program::Tigerbeetle => &["tigerbeetle"],
             Program::Etcd => &["etcd"],
-            Program::Postgresql => &["postgres", "initdb", "pg_ctl", "pgbench", "psql"],
+            Program::Immudb => &["immudb"],
+            Program::Postgresql => &["postgres", "initdb", "pg_basebackup", "pg_ctl", "pgbench", "psql"],
         }
     }
 
@@ -108,7 +112,10 @@ mod tests {
     #[test]
     fn a_peer_is_given_by_name_and_file() {
         assert_eq!(given("tigerbeetle=/a/b=c"), Ok((Program::Tigerbeetle, "/a/b=c".into())));
-        assert_eq!(given("oracle=/a").unwrap_err(), "there is no peer \"oracle\", only tigerbeetle, etcd, postgresql");
+        assert_eq!(
+            given("oracle=/a").unwrap_err(),
+            "there is no peer \"oracle\", only tigerbeetle, etcd, immudb, postgresql"
+        );
         assert!(given("/a/tigerbeetle").unwrap_err().contains("NAME=FILE"));
     }
 

@@ -1,8 +1,9 @@
 //! The promises: doing the same work, bulla is so many times as good as a peer.
 
 use crate::figures::{Figures, thousands};
+use crate::puts::Puts;
 use crate::work::Work;
-use crate::{etcd, postgresql, tigerbeetle};
+use crate::{postgresql, tigerbeetle};
 
 /// One promise.
 #[derive(Debug, Clone, Copy)]
@@ -54,7 +55,8 @@ impl Compared {
     }
 }
 
-pub const ROWS: [Row; 9] = [
+/// Where no more was asked for, bulla is to be ahead.
+pub const ROWS: [Row; 14] = [
     Row {
         name: "batches of 8,190 in binary, units between 10^4 parties",
         bulla: Work::Bulla("--batch 8190 --goods quantity"),
@@ -86,40 +88,77 @@ pub const ROWS: [Row; 9] = [
     Row {
         name: "single requests in JSON, 64 callers",
         bulla: SINGLES,
-        peer: Work::Etcd(etcd::Work { clients: 64 }),
+        peer: Work::Etcd(Puts { clients: 64, batch: 1 }),
         compared: Compared::Rate,
         target: 3.0,
     },
     Row {
         name: "the same: 99 of 100 take at most",
         bulla: SINGLES,
-        peer: Work::Etcd(etcd::Work { clients: 64 }),
+        peer: Work::Etcd(Puts { clients: 64, batch: 1 }),
         compared: Compared::P99,
         target: 1.0,
     },
     Row {
         name: "single requests to an embedded server, 256 callers",
         bulla: Work::Bulla("--batch 1 --callers 256 --embedded"),
-        peer: Work::Etcd(etcd::Work { clients: 256 }),
+        peer: Work::Etcd(Puts { clients: 256, batch: 1 }),
         compared: Compared::Rate,
         target: 10.0,
     },
     Row {
         name: "batches of 1,000 in binary, three servers against one",
-        bulla: Work::Bulla("--batch 1000"),
-        peer: Work::PostgreSql(postgresql::Work { clients: 2, batch: 1_000 }),
+        bulla: BATCHES,
+        peer: Work::PostgreSql(postgresql::Work { clients: 2, batch: 1_000, standby: false }),
         compared: Compared::Rate,
         target: 5.0,
     },
     Row {
         name: "single requests in binary, 32 callers, three servers against one",
-        bulla: Work::Bulla("--batch 1 --callers 32"),
-        peer: Work::PostgreSql(postgresql::Work { clients: 32, batch: 1 }),
+        bulla: FEWER_SINGLES,
+        peer: Work::PostgreSql(postgresql::Work { clients: 32, batch: 1, standby: false }),
         compared: Compared::Rate,
         target: 10.0,
     },
+    Row {
+        name: "batches of 1,000 in binary, three servers against two",
+        bulla: BATCHES,
+        peer: Work::PostgreSql(postgresql::Work { clients: 2, batch: 1_000, standby: true }),
+        compared: Compared::Rate,
+        target: 1.0,
+    },
+    Row {
+        name: "single requests in binary, 32 callers, three servers against two",
+        bulla: FEWER_SINGLES,
+        peer: Work::PostgreSql(postgresql::Work { clients: 32, batch: 1, standby: true }),
+        compared: Compared::Rate,
+        target: 1.0,
+    },
+    Row {
+        name: "batches of 100 in binary, 16 callers",
+        bulla: Work::Bulla("--batch 100 --callers 16"),
+        peer: Work::Etcd(Puts { clients: 16, batch: 100 }),
+        compared: Compared::Rate,
+        target: 1.0,
+    },
+    Row {
+        name: "batches of 1,000 in binary, three servers against one",
+        bulla: BATCHES,
+        peer: Work::Immudb(Puts { clients: 8, batch: 1_000 }),
+        compared: Compared::Rate,
+        target: 1.0,
+    },
+    Row {
+        name: "single requests in JSON, 64 callers, three servers against one",
+        bulla: SINGLES,
+        peer: Work::Immudb(Puts { clients: 64, batch: 1 }),
+        compared: Compared::Rate,
+        target: 1.0,
+    },
 ];
 
+const BATCHES: Work = Work::Bulla("--batch 1000");
+const FEWER_SINGLES: Work = Work::Bulla("--batch 1 --callers 32");
 const SINGLES: Work = Work::Bulla("--batch 1 --callers 64 --format json");
 
 /// The most that a request of TigerBeetle's takes.

@@ -5,7 +5,8 @@ use std::fmt;
 use crate::failure::Failure;
 use crate::figures::Figures;
 use crate::programs::{Program, Programs};
-use crate::{bulla, etcd, postgresql, tigerbeetle};
+use crate::puts::Puts;
+use crate::{bulla, etcd, immudb, postgresql, tigerbeetle};
 
 /// What one run does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,7 +14,8 @@ pub enum Work {
     /// What `bulla bench` does with these arguments.
     Bulla(&'static str),
     TigerBeetle(tigerbeetle::Work),
-    Etcd(etcd::Work),
+    Etcd(Puts),
+    Immudb(Puts),
     PostgreSql(postgresql::Work),
 }
 
@@ -24,6 +26,7 @@ impl Work {
             Work::Bulla(_) => Program::Bulla,
             Work::TigerBeetle(_) => Program::Tigerbeetle,
             Work::Etcd(_) => Program::Etcd,
+            Work::Immudb(_) => Program::Immudb,
             Work::PostgreSql(_) => Program::Postgresql,
         }
     }
@@ -38,6 +41,7 @@ impl Work {
             Work::Bulla(arguments) => bulla::run(&program, arguments, seconds).await,
             Work::TigerBeetle(work) => tigerbeetle::run(&program, work, seconds).await,
             Work::Etcd(work) => etcd::run(&program, work, seconds).await,
+            Work::Immudb(work) => immudb::run(&program, work, seconds).await,
             Work::PostgreSql(work) => postgresql::run(&program, work, seconds).await,
         }
     }
@@ -48,7 +52,8 @@ impl fmt::Display for Work {
         match self {
             Work::Bulla(arguments) => write!(f, "bulla bench {arguments}"),
             Work::TigerBeetle(work) => write!(f, "tigerbeetle, {work}"),
-            Work::Etcd(work) => write!(f, "etcd, {work}"),
+            Work::Etcd(work) => write!(f, "etcd, members: 3, {work}"),
+            Work::Immudb(work) => write!(f, "immudb, servers: 1, {work}"),
             Work::PostgreSql(work) => write!(f, "postgresql, {work}"),
         }
     }

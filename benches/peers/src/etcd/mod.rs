@@ -1,11 +1,9 @@
-//! etcd: three members on this machine, and clients that put 128 bytes at a time.
+//! etcd: three members on this machine, and clients that put keys, alone or many in a transaction.
 
 mod gateway;
-mod put;
 
-use std::fmt;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::try_join_all;
 use serde_json::json;
@@ -14,28 +12,17 @@ use tokio::time::sleep;
 
 use crate::failure::Failure;
 use crate::figures::Figures;
+use crate::grpc::Connection;
 use crate::process::{self, Servers};
+use crate::protobuf::message;
+use crate::puts::Puts;
 use gateway::ask;
-use put::Connection;
-
-/// What is put: keys that nobody has put before.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Work {
-    /// Clients that put at once, each one key at a time.
-    pub clients: u64,
-}
-
-impl fmt::Display for Work {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "members: 3, clients: {}, puts of 128 bytes", self.clients)
-    }
-}
 
 /// Starts the members, and has clients put for so many seconds.
 ///
 /// # Errors
 /// When a member ends, refuses a put, or does not have every key in the end.
-pub async fn run(program: &Path, work: Work, seconds: u64) -> Result<Figures, Failure> {
+pub async fn run(program: &Path, work: Puts, seconds: u64) -> Result<Figures, Failure> {
     let mut servers = Servers::new()?;
     let [clients @ .., peer_0, peer_1, peer_2] = process::free_ports::<6>()?;
     let url = |port: u16| format!("http://127.0.0.1:{port}");
@@ -54,27 +41,26 @@ pub async fn run(program: &Path, work: Work, seconds: u64) -> Result<Figures, Fa
     Ok(figures)
 }
 
-async fn measure(ports: &[u16], work: Work, time: Duration) -> Result<Figures, Failure> {
+async fn measure(ports: &[u16], work: Puts, time: Duration) -> Result<Figures, Failure> {
     // Whom a follower is asked, it asks the leader.
     let leader = leader(ports).await;
     let connections = try_join_all((0..work.clients.div_ceil(SHARED_BY)).map(|_| Connection::open(leader))).await?;
-    let began = Instant::now();
-    let clients = (0..work.clients).zip(connections.iter().cycle());
-    let clients = clients.map(|(client, connection)| tokio::spawn(connection.clone().put(client, began + time)));
-    let mut waited = Vec::new();
-    for client in try_join_all(clients).await.expect("clients do not panic") {
-        waited.extend(client?);
-    }
-    let elapsed = began.elapsed();
+    let (figures, requests) = work.send(&connections, request, time).await?;
 
     let everything = json!({ "key": "AA==", "range_end": "AA==", "count_only": true });
     let count = ask(leader, "/v3/kv/range", &everything).await?["count"].as_str().and_then(|count| count.parse().ok());
-    if count != Some(waited.len()) {
-        return Err(Failure(format!("etcd has {count:?} keys after {} puts", waited.len())));
+    match count == Some(requests * work.batch) {
+        true => Ok(figures),
+        false => Err(Failure(format!("etcd has {count:?} keys after {} puts", requests * work.batch))),
     }
-    waited.sort_unstable();
-    let p99 = waited[waited.len() * 99 / 100];
-    Ok(Figures { per_s: waited.len() as f64 / elapsed.as_secs_f64(), p99_ms: Some(p99.as_secs_f64() * 1_000.0) })
+}
+
+/// A `PutRequest`; or a `TxnRequest` without conditions, whose field `success` has a `RequestOp` for each put.
+fn request(mut pairs: Vec<Vec<u8>>) -> (&'static str, Vec<u8>) {
+    match pairs.len() {
+        1 => ("/etcdserverpb.KV/Put", pairs.remove(0)),
+        _ => ("/etcdserverpb.KV/Txn", message(pairs.iter().map(|pair| (2, message([(2, pair)]))))),
+    }
 }
 
 /// The port of the member that leads, as soon as one does.

@@ -1,4 +1,4 @@
-//! PostgreSQL: one server without a standby, and a table with a chain of hashes.
+//! PostgreSQL: one server, with or without a standby, and a table with a chain of hashes.
 
 use std::fmt;
 use std::fs;
@@ -20,40 +20,47 @@ pub struct Work {
     pub clients: u32,
     /// Rows in a transaction.
     pub batch: u32,
+    /// Whether a second server must have a transaction on its disk before that is acknowledged.
+    pub standby: bool,
 }
 
 impl fmt::Display for Work {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "servers: 1, clients: {}, rows in a transaction: {}", self.clients, self.batch)
+        let servers = 1 + u8::from(self.standby);
+        write!(f, "servers: {servers}, clients: {}, rows in a transaction: {}", self.clients, self.batch)
     }
 }
 
-/// Starts a server and has its own `pgbench`, which is beside it, insert for so many seconds.
+/// Starts the servers and has their own `pgbench`, which is beside them, insert for so many seconds.
 ///
 /// # Errors
 /// When one of them fails, or not everything is in the table and in the chain.
 pub async fn run(program: &Path, work: Work, seconds: u64) -> Result<Figures, Failure> {
     let mut servers = Servers::new()?;
     let home = Home { program, directory: servers.directory().to_owned(), user: user(servers.directory())? };
-    let data = home.directory.join("data");
-    process::output(home.command("initdb").args(["--auth=trust", "--username=postgres", "--no-sync"]).arg(&data))
-        .await?;
-    let mut server = home.command("postgres");
-    server.arg("-D").arg(&data).arg("-k").arg(&home.directory);
-    // More memory and fewer checkpoints than it has by itself; everything durable, as it is by itself.
-    server.args(["-c", "listen_addresses=", "-c", "shared_buffers=1GB", "-c", "max_wal_size=8GB"]);
-    servers.start(&mut server)?;
+    let mut directories = vec!["first"];
+    process::output(home.command("initdb").args(["--auth=trust", "--username=postgres", "--no-sync", "first"])).await?;
+    let waits_for = if work.standby { "synchronous_standby_names=*" } else { "synchronous_standby_names=" };
+    servers.start(home.server("first").args(["-c", waits_for]))?;
+    servers.during(home.until("select 1", "1")).await?;
+    if work.standby {
+        let copy = ["--pgdata=second", "--write-recovery-conf", "--checkpoint=fast", "--username=postgres"];
+        process::output(home.command("pg_basebackup").args(copy)).await?;
+        // Of a socket in this directory, which nobody else has.
+        servers.start(home.server("second").args(["-p", "5433"]))?;
+        servers.during(home.until("select sync_state from pg_stat_replication", "sync")).await?;
+        directories.push("second");
+    }
     let figures = servers.during(measure(&home, work, seconds)).await?;
-    // Killed, it would leave shared memory behind.
-    process::output(home.command("pg_ctl").args(["stop", "--mode=immediate", "-D"]).arg(&data)).await?;
+    // Killed, they would leave shared memory behind.
+    for data in directories {
+        process::output(home.command("pg_ctl").args(["stop", "--mode=immediate", "-D", data])).await?;
+    }
     servers.end().await?;
     Ok(figures)
 }
 
 async fn measure(home: &Home<'_>, work: Work, seconds: u64) -> Result<Figures, Failure> {
-    while home.sql("select 1").await.is_err() {
-        sleep(Duration::from_millis(50)).await;
-    }
     home.sql(include_str!("schema.sql")).await?;
     let script = home.directory.join("insert.sql");
     let insert = format!(
@@ -88,6 +95,23 @@ impl Home<'_> {
         let mut command = Command::new(self.program.with_file_name(name));
         command.uid(self.user.0).gid(self.user.1).current_dir(&self.directory).env("PGHOST", &self.directory);
         command
+    }
+
+    /// A server of this directory, with more memory and fewer checkpoints than it has by itself. Everything is durable, as it is
+    /// by itself.
+    fn server(&self, data: &str) -> Command {
+        let mut server = self.command("postgres");
+        server.args(["-D", data, "-k"]).arg(&self.directory);
+        server.args(["-c", "listen_addresses=", "-c", "shared_buffers=1GB", "-c", "max_wal_size=8GB"]);
+        server
+    }
+
+    /// Waits until a statement returns this.
+    async fn until(&self, statement: &str, returns: &str) -> Result<(), Failure> {
+        while !self.sql(statement).await.is_ok_and(|returned| returned.trim() == returns) {
+            sleep(Duration::from_millis(50)).await;
+        }
+        Ok(())
     }
 
     /// What a statement returns: its columns between bars.

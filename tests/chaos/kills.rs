@@ -1,8 +1,12 @@
-//! A server is killed between writing and syncing, at each step that a record takes from the log to its seal.
+//! A server is killed between writing and syncing: on a record's way to its seal, and while it starts, erases or is rebuilt.
 
+use std::fs::remove_dir_all;
 use std::path::{Path, PathBuf};
 
-use bulla_tests::chaos::{ENOUGH, Load, kill_at_fsync};
+use bulla_client::{Document, EraseRequest, PartyRequest, Stage};
+use bulla_tests::chaos::{ENOUGH, Load, doomed_at_fsync, kill_at_fsync};
+use bulla_tests::embedded::until;
+use bulla_tests::files;
 use bulla_tests::processes::ProcessCluster;
 use bulla_tests::rights::skipped;
 
@@ -10,13 +14,7 @@ use crate::PROGRAM;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_or_follower_that_is_killed_at_an_fsync_starts_again_and_nothing_acknowledged_is_lost() {
-    let mut cluster = ProcessCluster::prepare(PROGRAM, 3).await;
-    cluster.reconfigure(|config| {
-        (config.raft.heartbeat_ms, config.raft.election_ms_min, config.raft.election_ms_max) = (50, 400, 800);
-    });
-    for node_id in 1..=3 {
-        cluster.start_server(node_id).await;
-    }
+    let mut cluster = start().await;
     let load = Load::start(&cluster.urls(), 2, 0).await;
     for (file, nth) in FSYNCS {
         for leads in [true, false] {
@@ -39,6 +37,109 @@ async fn a_leader_or_follower_that_is_killed_at_an_fsync_starts_again_and_nothin
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_is_killed_at_each_fsync_of_its_start_in_turn_takes_part_without_being_rebuilt() {
+    let mut cluster = start().await;
+    let load = Load::start(&cluster.urls(), 2, 0).await;
+    let killed = cluster.leader().await % 3 + 1;
+    cluster.kill(killed).await;
+    let mut told = String::new();
+    // Before it says that it is ready, one thread does everything.
+    for nth in 1.. {
+        match doomed(&cluster, killed, &[], nth).await {
+            Ok(said) if said.contains("is ready") => {
+                assert!(nth > 5, "it was killed {nth} times only");
+                break;
+            }
+            Ok(said) => told += &said,
+            Err(why) => return skipped(&why),
+        }
+    }
+    for file in ["incarnations.partial", "incarnations.again.partial"] {
+        told += &doomed(&cluster, killed, &paths(&cluster.config().node(killed).unwrap().data, file), 1).await.unwrap();
+    }
+    cluster.start_server(killed).await;
+    load.goes_on(ENOUGH).await;
+    load.end().await.check_everywhere(&cluster).await;
+    told += &cluster.log(killed);
+    assert!(!told.contains("quarantined"), "a kill is no reason to be rebuilt:\n{told}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_is_killed_at_each_step_of_being_rebuilt_goes_on_with_it_and_has_everything() {
+    let mut cluster = start().await;
+    let load = Load::start(&cluster.urls(), 2, 0).await;
+    load.goes_on(ENOUGH).await;
+    let killed = cluster.leader().await % 3 + 1;
+    let data = cluster.config().node(killed).unwrap().data.clone();
+    cluster.kill(killed).await;
+    remove_dir_all(&data).unwrap();
+    let node = killed.to_string();
+    cluster.succeed(&["init", "--config", "cluster.toml", "--keys", "keys", "--node", &node, "--replace"]).await;
+    for (file, nth) in REBUILDING {
+        if let Err(why) = doomed(&cluster, killed, &paths(&data, file), nth).await {
+            return skipped(&why);
+        }
+        assert!(data.join("quarantine").exists() || file == REBUILDING[0].0, "it was done before {file}");
+    }
+    cluster.start_server(killed).await;
+    let history = load.end().await;
+    let server = cluster.client_of_server(killed);
+    until("it is rebuilt", async || server.cluster().await.ok()?.quarantine.is_none().then_some(())).await;
+    history.check_everywhere(&cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_is_killed_while_it_destroys_a_payload_destroys_it_when_it_is_back() {
+    let mut cluster = start().await;
+    for (number, (file, nth)) in ERASING.into_iter().enumerate() {
+        let leader = cluster.leader().await;
+        let (client, killed) = (cluster.client_of_server(leader), leader % 3 + 1);
+        let data = cluster.config().node(killed).unwrap().data.clone();
+        let secret = format!(r#"{{"born":"on day {number} of some year"}}"#);
+        let (party, payload) = (format!("patient:{number}").as_str().into(), Some(Document::parse(&secret).unwrap()));
+        let party = PartyRequest { record_id: None, party, event_time: None, payload };
+        let recorded = client.enroll(party, Stage::Sealed).await.unwrap();
+        assert!(files::hold(&data, secret.as_bytes()));
+
+        let _killing = match kill_at_fsync(cluster.pid(killed), &paths(&data, file), nth).await {
+            Ok(killing) => killing,
+            Err(why) => return skipped(&why),
+        };
+        client.erase(recorded.record_id, EraseRequest::default(), Stage::Recorded).await.unwrap();
+        assert_eq!(cluster.ends(killed).await, None, "at fsync {nth} of {file}:\n{}", cluster.log(killed));
+        let before = cluster.log(killed).len();
+        cluster.start_server(killed).await;
+        let is_done = async || cluster.log(killed)[before..].contains("payloads are destroyed").then_some(());
+        until("it says that the payload is destroyed", is_done).await;
+        assert!(!files::hold(&data, secret.as_bytes()), "after fsync {nth} of {file}");
+        cluster.client_of_server(killed).receipt(recorded.record_id, false).await.expect("the record is still proven");
+    }
+}
+
+/// Three servers that elect and erase soon.
+async fn start() -> ProcessCluster {
+    let mut cluster = ProcessCluster::prepare(PROGRAM, 3).await;
+    cluster.reconfigure(|config| {
+        (config.raft.heartbeat_ms, config.raft.election_ms_min, config.raft.election_ms_max) = (50, 400, 800);
+        config.storage.erase_ms_max = 1_000;
+    });
+    for node_id in 1..=3 {
+        cluster.start_server(node_id).await;
+    }
+    cluster
+}
+
+/// Starts a server that is killed at the `nth` fsync of these files, or of any; all that it said until then.
+async fn doomed(cluster: &ProcessCluster, node_id: u64, files: &[PathBuf], nth: u32) -> Result<String, String> {
+    let through = doomed_at_fsync(files, nth).await?;
+    let through: Vec<&str> = through.iter().map(String::as_str).collect();
+    let ended = cluster.run_as(&through, &["serve", "--node", &node_id.to_string()]).await;
+    let said = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();
+    assert_eq!(ended.status.code(), None, "at fsync {nth} of {:?}:\n{said}", files.first());
+    Ok(said)
+}
+
 /// What a file may be called, whichever number it has in the place of `#`.
 fn paths(data: &Path, file: &str) -> Vec<PathBuf> {
     let data = data.canonicalize().unwrap();
@@ -55,6 +156,20 @@ const FSYNCS: [(&str, u32); 6] = [
     ("ledger.redb", 2),
     ("guard.log", 1),
 ];
+
+/// In the order in which a server with an empty disk comes to them.
+const REBUILDING: [(&str, u32); 7] = [
+    ("quarantine.partial", 1),
+    ("ledger.redb.partial", 3),
+    ("incarnations.partial", 1),
+    ("incarnations.again.partial", 1),
+    ("incoming/#.block.partial", 1),
+    ("incoming/#.side.partial", 1),
+    ("blocks", 1),
+];
+
+/// The log is written again, and then the free pages of the database, in more commits than the block of the notice takes.
+const ERASING: [(&str, u32); 3] = [("raft/#.segment.partial", 1), ("raft", 1), ("ledger.redb", 9)];
 
 /// As many blocks as are stored in five minutes.
 const NUMBERS: u64 = 3_000;

@@ -1,11 +1,11 @@
 //! An erased payload leaves every file of every server: Raft logs, ledgers, and whatever else stands there.
 
-use std::fs;
 use std::path::Path;
 
 use bulla_ledger::{Payload, RecordId, Transfer};
 use bulla_node::{Answer, Item, Node, NodeOptions, ReceiptAnswer};
 use bulla_tests::embedded::{EmbeddedCluster, asset, furnish, height_of, party, plain, record_id, until};
+use bulla_tests::files;
 
 pub const SECRET: &str = r#"{"name":"the patient's name"}"#;
 const SALT: [u8; 32] = *b"a salt that no other record has.";
@@ -30,20 +30,7 @@ fn erase() -> Item {
 
 /// Whether any file of a directory holds the payload or its salt.
 pub fn holds_secret(directory: &Path) -> bool {
-    let mut waiting = vec![directory.to_owned()];
-    while let Some(path) = waiting.pop() {
-        if path.is_dir() {
-            waiting.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
-            continue;
-        }
-        // A file that is replaced meanwhile is read in its new place.
-        let bytes = fs::read(path).unwrap_or_default();
-        let holds = |what: &[u8]| bytes.windows(what.len()).any(|window| window == what);
-        if holds(SECRET.as_bytes()) || holds(&SALT) {
-            return true;
-        }
-    }
-    false
+    files::hold(directory, SECRET.as_bytes()) || files::hold(directory, &SALT)
 }
 
 /// Waits until a server has destroyed what it was told to.

@@ -3,6 +3,7 @@
 pub mod arguments;
 pub mod chaos;
 pub mod embedded;
+pub mod files;
 pub mod fuzz;
 pub mod hostile;
 pub mod http;

@@ -237,7 +237,12 @@ impl ProcessCluster {
 
     /// Runs a command of the program, which must end.
     pub async fn run(&self, arguments: &[&str]) -> Output {
-        let mut command = self.command(&[]);
+        self.run_as(&[], arguments).await
+    }
+
+    /// The same through a command that becomes it.
+    pub async fn run_as(&self, through: &[&str], arguments: &[&str]) -> Output {
+        let mut command = self.command(through);
         let ended = tokio::time::timeout(PATIENCE, command.args(arguments).stdin(Stdio::null()).output()).await;
         ended.unwrap_or_else(|_| panic!("bulla {} does not end", arguments.join(" "))).expect("the program starts")
     }

@@ -31,12 +31,27 @@ pub async fn kill_at_fsync(pid: u32, files: &[PathBuf], nth: u32) -> Result<Chil
     at_fsync(pid, files, &format!("signal=KILL:when={nth}")).await
 }
 
-/// Has something happen at the fsyncs of these files, or of all if none is named.
+/// What a server is started through for the same to happen to it, from its first moment on.
+///
+/// # Errors
+/// Why that cannot be had here.
+pub async fn doomed_at_fsync(files: &[PathBuf], nth: u32) -> Result<Vec<String>, String> {
+    let tried = Command::new("strace").args(["--daemonize", "--output=/dev/null", "true"]).output().await;
+    tried.ok().filter(|tried| tried.status.success()).ok_or("there is no program strace, or it may trace nothing")?;
+    let becomes_it = ["strace", "--daemonize"].map(str::to_owned);
+    Ok(becomes_it.into_iter().chain(injection(files, &format!("signal=KILL:when={nth}"))).collect())
+}
+
+/// What has strace make something happen at the fsyncs of these files, or of all if none is named.
+fn injection(files: &[PathBuf], what: &str) -> Vec<String> {
+    let inject = format!("--inject=fsync,fdatasync:{what}");
+    let others = ["--follow-forks", "--trace=fsync,fdatasync", &inject, "--output=/dev/null"].map(str::to_owned);
+    files.iter().map(|file| format!("--trace-path={}", file.display())).chain(others).collect()
+}
+
 async fn at_fsync(pid: u32, files: &[PathBuf], what: &str) -> Result<Child, String> {
     let mut strace = Command::new("strace");
-    strace.args(files.iter().map(|file| format!("--trace-path={}", file.display())));
-    strace.args(["--follow-forks", "--trace=fsync,fdatasync", &format!("--inject=fsync,fdatasync:{what}")]);
-    strace.args(["--output=/dev/null", "--attach", &pid.to_string()]);
+    strace.args(injection(files, what)).args(["--attach", &pid.to_string()]);
     let strace = strace.stdin(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).spawn();
     let mut strace = strace.map_err(|error| format!("the program strace, which makes an fsync fail: {error}"))?;
     let mut says = BufReader::new(strace.stderr.take().expect("a pipe")).lines();

@@ -51,6 +51,8 @@ pub enum Fault {
     ClockBehind,
     /// A follower is removed from the ledger, and added again.
     ServersChange,
+    /// The same, and each time the leader is killed when the ledger knows of the change and Raft may not.
+    KilledInAChange,
     /// A follower is started a second time, with a copy of its directory.
     Doubled,
     /// A follower is started with an old copy of its directory.
@@ -69,7 +71,7 @@ pub enum Fault {
 
 impl Fault {
     /// All of them, in the order in which they happen.
-    pub const ALL: [Fault; 24] = [
+    pub const ALL: [Fault; 25] = [
         Fault::Nothing,
         Fault::HostileCallers,
         Fault::RollingRestart,
@@ -88,6 +90,7 @@ impl Fault {
         Fault::SlowNetwork,
         Fault::ClockBehind,
         Fault::ServersChange,
+        Fault::KilledInAChange,
         Fault::Doubled,
         Fault::OldCopy,
         Fault::DiskSlow,
@@ -189,6 +192,7 @@ impl Fault {
                 site.cluster.start_server(follower).await;
             }
             Fault::ServersChange => site.servers_change(load).await,
+            Fault::KilledInAChange => site.killed_in_a_change(load).await?,
             Fault::Doubled => site.doubled(load).await,
             Fault::OldCopy => site.old_copy(load).await,
             Fault::DiskSlow => {

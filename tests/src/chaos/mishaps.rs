@@ -7,18 +7,20 @@ use std::time::Duration;
 use bulla_api::ports::free_ports;
 use bulla_client::{Client, ClientError, ClientOptions, PartyRequest, Stage};
 use bulla_node::config::ClusterConfig;
+use futures::FutureExt;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::process::Command;
 use tokio::task::JoinSet;
 
+use super::ailments::slow_disk;
 use super::fault::{ENOUGH, MANY};
 use super::load::Load;
 use super::site::Site;
 use crate::embedded::{PATIENCE, until, until_within};
 use crate::hostile::Hostile;
 use crate::http::get;
+use crate::sweep;
 
 impl Site {
     pub(super) async fn killed(&mut self, node_id: u64, load: &Load) {
@@ -89,13 +91,36 @@ impl Site {
         self.takes_part(follower).await;
     }
 
+    pub(super) async fn killed_in_a_change(&mut self, load: &Load) -> Result<(), String> {
+        let (stays, follower) = self.roles().await;
+        self.takes_part(follower).await;
+        for change in ["remove", "add"] {
+            let arguments = ["cluster", change, &format!("node-{follower}")];
+            // A server that was removed does not know who leads.
+            let asked = self.cluster.client_of_server(stays);
+            let leader = until("somebody leads", async || asked.cluster().await.ok()?.leader).await;
+            let _slow = slow_disk(self.cluster.pid(leader), SLOW_ENOUGH_TO_AIM).await?;
+            let before = self.cluster.log(leader).len();
+            let is_told = async || self.cluster.log(leader)[before..].contains("other servers were to").then_some(());
+            tokio::select! {
+                () = until("the ledger knows of the change", is_told) => {}
+                () = self.cluster.run(&arguments).then(|_| std::future::pending()) => {}
+            }
+            self.cluster.kill(leader).await;
+            self.cluster.start_server(leader).await;
+            load.goes_on(ENOUGH).await;
+            self.cluster.succeed(&arguments).await;
+        }
+        self.takes_part(follower).await;
+        Ok(())
+    }
+
     /// Copies the directory of a follower while it is stopped; which one it is, and where the copy is.
     async fn copy_follower(&mut self) -> (u64, PathBuf) {
         let (_, follower) = self.roles().await;
         self.cluster.stop_server(follower).await;
         let copy = self.data_dir(follower).with_extension(COPY);
-        let copied = Command::new("cp").arg("-a").args([&self.data_dir(follower), &copy]).status().await;
-        assert!(copied.expect("the program cp").success());
+        sweep::copy(&self.data_dir(follower), &copy);
         self.cluster.start_server(follower).await;
         self.takes_part(follower).await;
         (follower, copy)
@@ -201,6 +226,8 @@ const BETWEEN_HOSTILE: Duration = Duration::from_millis(5);
 const BETWEEN_CALLS: Duration = Duration::from_millis(100);
 /// To fetch and fold in one block, and those that are made meanwhile.
 const BLOCK_TIME_MAX: Duration = Duration::from_millis(300);
+/// For each fsync of a leader, so that the steps of a change are apart.
+const SLOW_ENOUGH_TO_AIM: Duration = Duration::from_millis(100);
 const COME_BACK_TO_EACH: usize = 1_000;
 /// What the name of a copy of a data directory ends with.
 const COPY: &str = "copy";

@@ -13,7 +13,7 @@ mod report;
 mod site;
 mod soak;
 
-pub use ailments::{fail_disk, hour_behind, kill_at_fsync, slow_disk};
+pub use ailments::{doomed_at_fsync, fail_disk, hour_behind, kill_at_fsync, slow_disk};
 pub use cables::{Cables, host};
 pub use fault::{ENOUGH, Fault};
 pub use history::{Answered, Fared, History};

@@ -30,6 +30,10 @@ impl Soak {
         let load = Load::start(&self.site.cluster.urls(), CALLERS, self.round).await;
         let mut happened = Vec::new();
         for fault in Fault::ALL {
+            // Else the silence of the next fault would be that of a server which still fetches the blocks of a minute.
+            if !at_least.is_zero() {
+                self.all_take_part().await;
+            }
             let began = Instant::now();
             match fault.happen(&mut self.site, &load, at_least).await {
                 Ok(()) => happened.push((fault, began, Instant::now())),
@@ -40,13 +44,17 @@ impl Soak {
         for (fault, began, ended) in happened {
             report.happened(fault, history.fared(began, ended));
         }
-        for node_id in self.site.servers() {
-            self.site.takes_part(node_id).await;
-        }
+        self.all_take_part().await;
         let calls = history.0.len() as u64;
         history.check_everywhere(&self.site.cluster).await;
         report.held(calls, self.site.memory_bytes(), self.site.stored_bytes());
         self.round += 1;
+    }
+
+    async fn all_take_part(&self) {
+        for node_id in self.site.servers() {
+            self.site.takes_part(node_id).await;
+        }
     }
 }
 

@@ -237,7 +237,12 @@ fn incident_words(incidents: &[IncidentView]) -> String {
             Some(closed) => format!("over since {}", closed.time),
         };
         let (what, server) = (text(|told| &told.incident), text(|told| &told.server));
-        [incident.record.time.to_string(), what, server, place, state, text(|told| &told.what)]
+        let mut story = text(|told| &told.what);
+        let ending = incident.closed.as_ref().filter(|_| told.is_some_and(|told| !told.healed));
+        if let Some(ending) = ending.and_then(|closed| closed.payload.as_ref()?.string_at("what")) {
+            story += &format!("; then: {ending}");
+        }
+        [incident.record.time.to_string(), what, server, place, state, story]
     };
     table(["REPORTED", "INCIDENT", "SERVER", "WHERE", "STATE", "WHAT"], incidents.iter().map(row))
 }

@@ -37,6 +37,11 @@ pub(crate) enum SealAt {
 impl SealAt {
     pub(crate) fn size(ledger: &Ledger, size: u64) -> SealAt {
         let is_to_come = |newest: Option<Seal>| newest.is_none_or(|newest| newest.size < size) && size <= ledger.size();
+        // Nearly always there is one, and the newest need not be read.
+        if let Ok(Some(seal)) = ledger.checkpoint_of_size(size) {
+            return SealAt::Sealed(seal);
+        }
+        // It may have been sealed meanwhile.
         match Seal::newest(ledger).map(is_to_come) {
             Ok(false) => match ledger.checkpoint_of_size(size) {
                 Ok(seal) => seal.map_or(SealAt::NoBlock, SealAt::Sealed),

@@ -81,7 +81,10 @@ pub(crate) fn check_disk(options: &NodeOptions, store: &Store) -> Result<(), Ope
     let election_ms_min = options.raft.election_ms_min;
     let enough = Duration::from_millis(election_ms_min.into()) / FSYNCS_AN_ELECTION;
     let mut quickest = Duration::MAX;
-    for _ in 0..PROBES_MAX {
+    for probe in 0..PROBES_MAX {
+        if probe > 0 {
+            std::thread::sleep(BETWEEN_PROBES);
+        }
         let began = Instant::now();
         if let Err(error) = store.probe_disk() {
             tracing::warn!(%error, "how long the disk takes is not known");
@@ -91,7 +94,6 @@ pub(crate) fn check_disk(options: &NodeOptions, store: &Store) -> Result<(), Ope
         if quickest <= enough {
             return Ok(());
         }
-        std::thread::sleep(BETWEEN_PROBES);
     }
     let (took_ms, default_ms) = (quickest.as_millis(), RaftSection::default().election_ms_min);
     let advice = format!(

@@ -28,6 +28,16 @@ struct Server {
     _directory: TempDir,
 }
 
+/// All of them, and who leads.
+async fn start_all(network: &LocalNetwork, election_ms_min: u64) -> (Vec<Server>, NodeId) {
+    let mut servers = Vec::new();
+    for node_id in 1..=SERVERS {
+        servers.push(start(node_id, network, election_ms_min).await);
+    }
+    let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
+    (servers, leader)
+}
+
 async fn start(node_id: NodeId, network: &LocalNetwork, election_ms_min: u64) -> Server {
     let key = |seed: NodeId| SigningKey::from_bytes(&[seed as u8; 32]);
     let node = |id| ConfigNode { name: format!("node-{id}"), public_key: key(id).verifying_key().to_bytes() };
@@ -69,11 +79,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 #[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_hangs_has_another_server_lead_and_recording_goes_on() {
     let network = LocalNetwork::default();
-    let mut servers = Vec::new();
-    for node_id in 1..=SERVERS {
-        servers.push(start(node_id, &network, 400).await);
-    }
-    let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
+    let (servers, leader) = start_all(&network, 400).await;
     servers[leader as usize - 1].disk_ms.store(3_600_000, Ordering::Relaxed);
 
     // So many that more tables close than may wait for the disk.
@@ -91,11 +97,7 @@ async fn a_leader_whose_disk_hangs_has_another_server_lead_and_recording_goes_on
 #[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_is_slow_gives_way_only_to_a_quick_one() {
     let network = LocalNetwork::default();
-    let mut servers = Vec::new();
-    for node_id in 1..=SERVERS {
-        servers.push(start(node_id, &network, 4_000).await);
-    }
-    let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
+    let (servers, leader) = start_all(&network, 4_000).await;
     let quick = leader % 3 + 1;
     let mut numbers = 0..;
     let mut leader_and_term_after = async |time: Duration| {
@@ -119,11 +121,7 @@ async fn a_leader_whose_disk_is_slow_gives_way_only_to_a_quick_one() {
 #[tokio::test(start_paused = true)]
 async fn a_follower_that_needed_blocks_gets_back_to_the_log_while_recording_goes_on() {
     let network = LocalNetwork::default();
-    let mut servers = Vec::new();
-    for node_id in 1..=SERVERS {
-        servers.push(start(node_id, &network, 400).await);
-    }
-    let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
+    let (servers, leader) = start_all(&network, 400).await;
     let (away, asked) = (leader % 3 + 1, servers[leader as usize - 1].node.clone());
     let follower = &servers[away as usize - 1];
     follower.disk_ms.store(50, Ordering::Relaxed);
@@ -148,11 +146,7 @@ async fn a_follower_that_needed_blocks_gets_back_to_the_log_while_recording_goes
 #[tokio::test(start_paused = true)]
 async fn a_server_one_of_whose_tasks_panics_stops_and_another_one_leads() {
     let network = LocalNetwork::default();
-    let mut servers = Vec::new();
-    for node_id in 1..=SERVERS {
-        servers.push(start(node_id, &network, 400).await);
-    }
-    let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
+    let (servers, leader) = start_all(&network, 400).await;
     let (broken, asked) = (&servers[leader as usize - 1].node, &servers[leader as usize % 3].node);
     broken.tasks.lock().unwrap().spawn(&broken.engine, "planted", async { panic!("planted") });
     timeout(MINUTE, broken.stopped()).await.expect("it stops");

@@ -23,7 +23,7 @@ pub enum Act {
     Redeem,
     /// Adds a payload to the history of an asset; moves nothing.
     Amend,
-    /// Tells of something that went wrong with a server's copy, or was put right. Servers do, nobody else.
+    /// Tells what went wrong with a server, what an operator did to it, or that this is over. Servers do, nobody else.
     Incident,
     /// Says that the payload of a record was destroyed; asked for at a route of its own.
     Erase,

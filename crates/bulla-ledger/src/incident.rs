@@ -5,11 +5,11 @@ use uuid::Uuid;
 
 use crate::RecordId;
 
-/// The record id under which something that is wrong with a server's copy is reported, by whichever server notices it.
+/// The record id under which an incident is reported, by whichever server notices it.
 ///
 /// A UUIDv8 of the first sixteen bytes of
 /// `SHA-256("bulla/incident/v1\0" || ledger || u16 length, incident || u16 length, server || u64 height || found)`,
-/// where `incident` is the word for what went wrong, `server` the name of the server whose copy it is, `height` that of
+/// where `incident` is the word for what happened, `server` the name of the server that it is about, `height` that of
 /// the block (`u64::MAX` when it is in no block), and `found` the root that was found in the place of another, or a
 /// SHA-256 of the bytes.
 ///

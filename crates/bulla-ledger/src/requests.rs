@@ -64,7 +64,7 @@ impl Transfer {
         Self { to: party, quantity: 0, ..blank(Act::Enroll, record_id) }
     }
 
-    /// Something went wrong with a server's copy: what `payload_commit` commits to.
+    /// Something went wrong with a server, or an operator did something to it: what `payload_commit` commits to.
     pub const fn incident(record_id: RecordId, payload_commit: [u8; 32]) -> Self {
         Self { quantity: 0, payload_commit: Some(payload_commit), ..blank(Act::Incident, record_id) }
     }

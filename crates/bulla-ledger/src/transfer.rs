@@ -20,7 +20,7 @@ pub enum Act {
     Redeem = 0x05,
     /// Something is said about an asset; nothing moves.
     Amend = 0x0D,
-    /// Something went wrong with a server's copy, or was put right.
+    /// Something went wrong with a server, or an operator did something to it; or that is over.
     Incident = 0x12,
     /// The payload of a record was destroyed.
     Erase = 0x20,

@@ -22,7 +22,7 @@ pub struct Holding {
     pub position: Option<Position>,
 }
 
-/// Something that went wrong with a server's copy.
+/// Something that went wrong with a server, or that an operator did to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Incident {
     /// The record that told of it; its payload says what it was.

@@ -164,7 +164,7 @@ impl Viewer<'_> {
         }))
     }
 
-    /// Something that went wrong with a server's copy.
+    /// Something that went wrong with a server, or that an operator did to it.
     pub(crate) fn incident(&self, incident: &Incident) -> Result<IncidentView, ApiError> {
         let record = self.full_record(&incident.opened)?;
         let told = record.payload.as_ref().and_then(|payload| serde_json::from_str(payload.as_str()).ok());

@@ -144,14 +144,14 @@ pub const ROWS: [Row; 14] = [
     Row {
         name: "batches of 1,000 in binary, three servers against one",
         bulla: BATCHES,
-        peer: Work::Immudb(Puts { clients: 8, batch: 1_000 }),
+        peer: Work::Immudb(Puts { clients: IMMUDB_CLIENTS, batch: 1_000 }),
         compared: Compared::Rate,
         target: 1.0,
     },
     Row {
-        name: "single requests in JSON, 64 callers, three servers against one",
-        bulla: SINGLES,
-        peer: Work::Immudb(Puts { clients: 64, batch: 1 }),
+        name: "single requests in binary, 32 callers, three servers against one",
+        bulla: FEWER_SINGLES,
+        peer: Work::Immudb(Puts { clients: IMMUDB_CLIENTS, batch: 1 }),
         compared: Compared::Rate,
         target: 1.0,
     },
@@ -164,3 +164,6 @@ const SINGLES: Work = Work::Bulla("--batch 1 --callers 64 --format json");
 /// The most that a request of TigerBeetle's takes.
 const LARGE_BATCHES: Work =
     Work::TigerBeetle(tigerbeetle::Work { replicas: 3, batch: 8_189, clients: 8, transfers_per_s: 200_000 });
+
+/// As many as its own measurements have. It refuses more transactions at once.
+const IMMUDB_CLIENTS: u64 = 30;

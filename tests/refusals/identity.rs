@@ -44,7 +44,7 @@ async fn the_directory_of_another_ledger_is_refused_by_its_origin_or_its_servers
 /// A database keeps notes in its file of how it was opened, so what counts is that each is as good as before.
 #[tokio::test]
 async fn a_database_of_another_ledger_is_refused_and_neither_comes_to_harm() {
-    for (database, file) in [("ledger.redb", "ledger.redb"), ("raft", "raft/0000000001.segment")] {
+    for (database, file) in [("ledger.redb", "ledger.redb"), ("raft", "raft/0000000002.segment")] {
         let cluster = ProcessCluster::prepare(PROGRAM, 1).await;
         let mine = a_ledger(&cluster, "mine").await;
         let other = a_ledger(&cluster, "other").await;

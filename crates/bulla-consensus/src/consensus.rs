@@ -305,6 +305,22 @@ mod tests {
         }
     }
 
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_log_that_lost_its_end_while_its_server_was_stopped_is_refused() {
+        let directory = TempDir::new().unwrap();
+        let identity = new_identity(&directory);
+        let open = || Store::open(directory.path(), &identity, StoreOptions::default());
+        let node = Consensus::start(settings(1, 1), Arc::new(open().unwrap()), Arc::new(NoPeers)).await.unwrap();
+        assert_eq!(node.wait_leader(Duration::from_secs(60)).await, Some(1));
+        node.shutdown().await;
+        drop(node);
+
+        let log = fs::File::options().write(true).open(directory.path().join("raft/0000000001.segment")).unwrap();
+        log.set_len(log.metadata().unwrap().len() - 64).unwrap();
+        let refusal = open().expect_err("an entry or a vote may be gone").to_string();
+        assert!(refusal.contains("its end is missing"), "{refusal}");
+    }
+
     fn copy_all(from: &Path, to: &Path) {
         for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
             let copy = to.join(entry.file_name());

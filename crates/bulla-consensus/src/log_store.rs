@@ -327,8 +327,10 @@ impl Shared {
             self.pace.wrote(began);
         }
         // Started again, the server shows at once what it had applied.
-        if !patient.is_empty() {
-            self.write(patient);
+        if (patient.is_empty() || self.write(patient))
+            && let Err(error) = self.store.raft_log().note_end()
+        {
+            tracing::warn!(%error, "how far the raft log goes was not noted");
         }
     }
 

@@ -135,7 +135,7 @@ impl RaftLog {
         }
         self.write(|writer| {
             if writer.end >= self.options.log_segment_bytes {
-                self.begin_next(writer)?;
+                self.begin_next(writer, self.oldest_needed().unwrap_or(writer.segment + 1))?;
             }
             let (segment, at) = (writer.segment, writer.end);
             if may_have_payloads {
@@ -233,13 +233,24 @@ impl RaftLog {
         })
     }
 
-    /// Begins the next segment. What is superfluous by then is removed.
-    fn begin_next(&self, writer: &mut Writer) -> Result<(), StorageError> {
+    /// Notes how far the log goes, for whoever opens it next: an end that is cut off later is then not taken for one that a
+    /// power cut tore. The note is another segment, which says nothing new, so nothing is lost with it either.
+    ///
+    /// # Errors
+    /// As [`RaftLog::commit`].
+    pub fn note_end(&self) -> Result<(), StorageError> {
+        self.write(|writer| self.begin_next(writer, writer.oldest))
+    }
+
+    /// The segment of the first entry, if there is one.
+    fn oldest_needed(&self) -> Option<u64> {
+        let contents = self.contents();
+        contents.place(contents.live().start).map(|place| place.segment)
+    }
+
+    /// Begins the next segment, and removes those before `oldest`.
+    fn begin_next(&self, writer: &mut Writer, oldest: u64) -> Result<(), StorageError> {
         let next = writer.segment + 1;
-        let oldest = {
-            let contents = self.contents();
-            contents.place(contents.live().start).map_or(next, |place| place.segment)
-        };
         let begin = Begin { oldest, bytes_before: writer.end };
         let end = self.segments.write(next, begin, self.fields().into_iter().map(Ok))?;
         writer.without_payloads.insert(next);

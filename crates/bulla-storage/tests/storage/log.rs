@@ -155,6 +155,27 @@ fn a_file_that_is_missing_or_lost_its_end_is_noticed_unless_it_is_the_last() {
 }
 
 #[test]
+fn a_log_whose_end_was_noted_is_refused_or_whole_wherever_a_file_of_it_is_cut() {
+    let mut node = log();
+    node.store().raft_log().commit(&[entry(10), LogOp::Vote(vec![7])]).unwrap();
+    node.store().raft_log().note_end().unwrap();
+    let (whole, all) = (node.store().raft_log().state(), files(&node));
+    for file in &all {
+        let good = fs::read(node.file(file)).unwrap();
+        // Frames begin at multiples of 64 bytes.
+        for length in (0..good.len()).step_by(32) {
+            match node.reopen_after(|node| fs::write(node.file(file), &good[..length]).unwrap()) {
+                Ok(()) => assert_eq!(node.store().raft_log().state(), whole, "{file} with {length} bytes"),
+                Err(error) => assert!(matches!(error, StorageError::Corrupt { .. }), "{error}"),
+            }
+        }
+        node.reopen_after(|node| fs::write(node.file(file), &good).unwrap()).unwrap();
+    }
+    node.reopen_after(|node| fs::remove_file(node.file(&all[1])).unwrap()).unwrap();
+    assert_eq!(node.store().raft_log().state(), whole);
+}
+
+#[test]
 fn a_file_is_overwritten_before_it_goes_unless_it_is_known_to_hold_no_payload() {
     let mut node = Node::new(1);
     for index in 0..10 {

@@ -5,7 +5,7 @@
 //!  raft/0000000008.segment   the same as of when 7 was full │ a frame for each commit, with one fsync
 //! ```
 //! Nothing is changed in its place. What is superfluous goes a segment at a time, or is left out when all of the log is
-//! written again.
+//! written again. A segment of nothing but its beginning notes where the log ends, until more is written.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -41,6 +41,8 @@ struct Writer {
     segment: u64,
     file: DiskFile,
     end: u64,
+    /// Whether the next segment is there, to say no more than how long this one is.
+    is_end_noted: bool,
     /// What is on the disk then is anybody's guess.
     has_failed: bool,
     /// Segments that this process began, and into which it wrote no payload.
@@ -61,14 +63,15 @@ impl RaftLog {
         let all = segments.all()?;
         all.iter().try_for_each(|segment| segments.path(*segment).open_settled(Access::Write).map(drop))?;
         segments.directory.sync_dir()?;
-        let Loaded { contents, oldest, segment, end } = load(&segments, options.log_cache_bytes)?;
+        let Loaded { contents, oldest, segment, end, is_end_noted } = load(&segments, options.log_cache_bytes)?;
         let file = segments.path(segment).open(Access::Write)?;
         if file.bytes()? != end {
             file.cut_to(end)?;
             file.sync()?;
         }
+        let without_payloads = BTreeSet::new();
         let mut writer =
-            Writer { oldest: all[0], segment, file, end, has_failed: false, without_payloads: BTreeSet::new() };
+            Writer { oldest: all[0], segment, file, end, is_end_noted, has_failed: false, without_payloads };
         let log =
             Self { segments, contents: RwLock::new(contents), options: options.clone(), writer: Mutex::new(None) };
         log.remove_before(&mut writer, oldest)?;
@@ -135,7 +138,7 @@ impl RaftLog {
         }
         self.write(|writer| {
             if writer.end >= self.options.log_segment_bytes {
-                self.begin_next(writer, self.oldest_needed().unwrap_or(writer.segment + 1))?;
+                self.begin_next(writer)?;
             }
             let (segment, at) = (writer.segment, writer.end);
             if may_have_payloads {
@@ -233,24 +236,35 @@ impl RaftLog {
         })
     }
 
-    /// Notes how far the log goes, for whoever opens it next: an end that is cut off later is then not taken for one that a
-    /// power cut tore. The note is another segment, which says nothing new, so nothing is lost with it either.
+    /// Notes how far the log goes, for whoever opens it next: an end that is cut off before more is written is then not taken
+    /// for one that a power cut tore.
     ///
     /// # Errors
     /// As [`RaftLog::commit`].
     pub fn note_end(&self) -> Result<(), StorageError> {
-        self.write(|writer| self.begin_next(writer, writer.oldest))
+        self.write(|writer| {
+            self.segments.write(writer.segment + 1, Begin { oldest: writer.oldest, bytes_before: writer.end }, [])?;
+            writer.is_end_noted = true;
+            Ok(())
+        })
     }
 
-    /// The segment of the first entry, if there is one.
-    fn oldest_needed(&self) -> Option<u64> {
-        let contents = self.contents();
-        contents.place(contents.live().start).map(|place| place.segment)
+    /// The note is gone for good before the log grows past it.
+    fn take_note_back(&self, writer: &mut Writer) -> Result<(), StorageError> {
+        if std::mem::take(&mut writer.is_end_noted) {
+            self.segments.path(writer.segment + 1).remove()?;
+            self.segments.directory.sync_dir()?;
+        }
+        Ok(())
     }
 
-    /// Begins the next segment, and removes those before `oldest`.
-    fn begin_next(&self, writer: &mut Writer, oldest: u64) -> Result<(), StorageError> {
+    /// Begins the next segment. What is superfluous by then is removed.
+    fn begin_next(&self, writer: &mut Writer) -> Result<(), StorageError> {
         let next = writer.segment + 1;
+        let oldest = {
+            let contents = self.contents();
+            contents.place(contents.live().start).map_or(next, |place| place.segment)
+        };
         let begin = Begin { oldest, bytes_before: writer.end };
         let end = self.segments.write(next, begin, self.fields().into_iter().map(Ok))?;
         writer.without_payloads.insert(next);
@@ -289,7 +303,7 @@ impl RaftLog {
             let error = io::Error::other("the disk failed this log before");
             return Err(StorageError::io("write", &self.segments.directory)(error));
         }
-        let written = write(writer);
+        let written = self.take_note_back(writer).and_then(|()| write(writer));
         writer.has_failed |= matches!(&written, Err(error) if !matches!(error, StorageError::Corrupt { .. }));
         written
     }
@@ -347,9 +361,10 @@ struct Loaded {
     contents: LogContents,
     /// The first segment that is needed.
     oldest: u64,
-    /// The last one, and where it ends.
+    /// The last one that is more than a note, and where it ends.
     segment: u64,
     end: u64,
+    is_end_noted: bool,
 }
 
 /// Reads all segments that are needed.
@@ -362,18 +377,27 @@ fn load(segments: &Segments, cache_bytes: usize) -> Result<Loaded, StorageError>
         false => Err(segments.corrupt(number, "the file is missing")),
     });
     let mut contents = LogContents::new(cache_bytes);
-    let mut end = None;
+    let (mut end, mut oldest_before) = (None, None);
     for (number, segment) in (oldest..=last).zip(earlier.chain([Ok(newest)])) {
         let segment = segment?;
         if end.is_some_and(|end| end != segment.begin.bytes_before) {
             return Err(segments.corrupt(number - 1, "its end is missing"));
         }
+        if number == last && segment.frames.len() == 1 && oldest_before == Some(oldest) {
+            return Ok(Loaded {
+                contents,
+                oldest,
+                segment: last - 1,
+                end: segment.begin.bytes_before,
+                is_end_noted: true,
+            });
+        }
         let taken = contents.take(&segment.bytes, number, 0, &segment.frames);
         taken.map_err(|detail| segments.corrupt(number, detail))?;
-        end = Some(segment.end);
+        (end, oldest_before) = (Some(segment.end), Some(segment.begin.oldest));
     }
     let end = end.ok_or_else(|| segments.corrupt(last, "it needs later ones"))?;
-    Ok(Loaded { contents, oldest, segment: last, end })
+    Ok(Loaded { contents, oldest, segment: last, end, is_end_noted: false })
 }
 
 /// The number of the first segment.

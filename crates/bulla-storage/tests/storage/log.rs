@@ -176,6 +176,21 @@ fn a_log_whose_end_was_noted_is_refused_or_whole_wherever_a_file_of_it_is_cut() 
 }
 
 #[test]
+fn a_log_goes_on_where_it_was_however_often_its_end_is_noted() {
+    let mut node = log();
+    for index in 10..14 {
+        node.store().raft_log().note_end().unwrap();
+        if index % 2 == 0 {
+            node.reopen();
+        }
+        node.store().raft_log().commit(&[entry(index)]).unwrap();
+        assert_eq!(files(&node), ["raft/0000000001.segment"]);
+    }
+    node.reopen();
+    assert_eq!(read(&node, 0..100, usize::MAX), Vec::from_iter(1..14));
+}
+
+#[test]
 fn a_file_is_overwritten_before_it_goes_unless_it_is_known_to_hold_no_payload() {
     let mut node = Node::new(1);
     for index in 0..10 {

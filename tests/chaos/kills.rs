@@ -96,6 +96,11 @@ async fn a_server_that_is_killed_while_it_destroys_a_payload_destroys_it_when_it
         let leader = cluster.leader().await;
         let (client, killed) = (cluster.client_of_server(leader), leader % 3 + 1);
         let data = cluster.config().node(killed).unwrap().data.clone();
+        // Soon after each start the log is written again in any case. That is not to be what is interrupted.
+        cluster.stop_server(killed).await;
+        let oldest = paths(&data, "raft/#.segment").into_iter().find(|segment| segment.exists()).unwrap();
+        cluster.start_server(killed).await;
+        until("the log was written again", async || (!oldest.exists()).then_some(())).await;
         let secret = format!(r#"{{"born":"on day {number} of some year"}}"#);
         let (party, payload) = (format!("patient:{number}").as_str().into(), Some(Document::parse(&secret).unwrap()));
         let party = PartyRequest { record_id: None, party, event_time: None, payload };

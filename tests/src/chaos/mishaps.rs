@@ -7,7 +7,6 @@ use std::time::Duration;
 use bulla_api::ports::free_ports;
 use bulla_client::{Client, ClientError, ClientOptions, PartyRequest, Stage};
 use bulla_node::config::ClusterConfig;
-use futures::FutureExt;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -102,9 +101,14 @@ impl Site {
             let _slow = slow_disk(self.cluster.pid(leader), SLOW_ENOUGH_TO_AIM).await?;
             let before = self.cluster.log(leader).len();
             let is_told = async || self.cluster.log(leader)[before..].contains("other servers were to").then_some(());
+            let asks = async {
+                loop {
+                    self.cluster.run(&arguments).await;
+                }
+            };
             tokio::select! {
                 () = until("the ledger knows of the change", is_told) => {}
-                () = self.cluster.run(&arguments).then(|_| std::future::pending()) => {}
+                () = asks => {}
             }
             self.cluster.kill(leader).await;
             self.cluster.start_server(leader).await;

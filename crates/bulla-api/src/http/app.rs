@@ -47,7 +47,7 @@ impl Shared {
         Duration::from_millis(u64::from(self.limits().request_ms_max))
     }
 
-    /// As [`Shared::read`]; but a short one is done right here, unless another one is: decision 51.
+    /// As [`Shared::read`]; but a short one is done right here, unless too many others are: decision 51.
     ///
     /// # Errors
     /// As [`Shared::read`].
@@ -57,7 +57,7 @@ impl Shared {
         R: FnOnce(&Node, &Ledger) -> Result<T, ApiError> + Send + 'static,
     {
         if length == Length::Short
-            && let Some(_alone) = self.room.read_here()
+            && let Some(_reading) = self.room.read_here()
         {
             return read(&self.node, self.node.ledger());
         }

@@ -95,7 +95,7 @@ impl Room {
     }
 }
 
-/// Half of the threads that answer: the others go on, with Raft's heartbeats too, while these wait for a disk.
+/// Half of the threads that answer, so that readers alone never have all of them wait for a disk.
 fn reads_here_max() -> usize {
     Handle::try_current().map_or(0, |runtime| runtime.metrics().num_workers() / 2)
 }

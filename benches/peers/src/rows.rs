@@ -142,14 +142,14 @@ pub const ROWS: [Row; 14] = [
         target: 1.0,
     },
     Row {
-        name: "batches of 1,000 in binary, three servers against one",
+        name: "batches of 1,000 in binary, three servers against one that hashes",
         bulla: BATCHES,
         peer: Work::Immudb(Puts { clients: IMMUDB_CLIENTS, batch: 1_000 }),
         compared: Compared::Rate,
         target: 1.0,
     },
     Row {
-        name: "single requests in binary, 32 callers, three servers against one",
+        name: "single requests in binary, 32 callers against its 30",
         bulla: FEWER_SINGLES,
         peer: Work::Immudb(Puts { clients: IMMUDB_CLIENTS, batch: 1 }),
         compared: Compared::Rate,

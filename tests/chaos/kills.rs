@@ -4,6 +4,7 @@ use std::fs::remove_dir_all;
 use std::path::{Path, PathBuf};
 
 use bulla_client::{Document, EraseRequest, PartyRequest, Stage};
+use bulla_node::config::ClusterConfig;
 use bulla_tests::chaos::{ENOUGH, Load, doomed_at_fsync, kill_at_fsync};
 use bulla_tests::embedded::until;
 use bulla_tests::files;
@@ -14,7 +15,7 @@ use crate::PROGRAM;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_or_follower_that_is_killed_at_an_fsync_starts_again_and_nothing_acknowledged_is_lost() {
-    let mut cluster = start().await;
+    let mut cluster = start(|_| {}).await;
     let load = Load::start(&cluster.urls(), 2, 0).await;
     for (file, nth) in FSYNCS {
         for leads in [true, false] {
@@ -39,7 +40,7 @@ async fn a_leader_or_follower_that_is_killed_at_an_fsync_starts_again_and_nothin
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_is_killed_at_each_fsync_of_its_start_in_turn_takes_part_without_being_rebuilt() {
-    let mut cluster = start().await;
+    let mut cluster = start(|_| {}).await;
     let load = Load::start(&cluster.urls(), 2, 0).await;
     let killed = cluster.leader().await % 3 + 1;
     cluster.kill(killed).await;
@@ -67,15 +68,14 @@ async fn a_server_that_is_killed_at_each_fsync_of_its_start_in_turn_takes_part_w
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_is_killed_at_each_step_of_being_rebuilt_goes_on_with_it_and_has_everything() {
-    let mut cluster = start().await;
+    let mut cluster = start(|_| {}).await;
     let load = Load::start(&cluster.urls(), 2, 0).await;
     load.goes_on(ENOUGH).await;
     let killed = cluster.leader().await % 3 + 1;
     let data = cluster.config().node(killed).unwrap().data.clone();
     cluster.kill(killed).await;
     remove_dir_all(&data).unwrap();
-    let node = killed.to_string();
-    cluster.succeed(&["init", "--config", "cluster.toml", "--keys", "keys", "--node", &node, "--replace"]).await;
+    cluster.replace(killed).await;
     for (file, nth) in REBUILDING {
         if let Err(why) = doomed(&cluster, killed, &paths(&data, file), nth).await {
             return skipped(&why);
@@ -91,7 +91,7 @@ async fn a_server_that_is_killed_at_each_step_of_being_rebuilt_goes_on_with_it_a
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_is_killed_while_it_destroys_a_payload_destroys_it_when_it_is_back() {
-    let mut cluster = start().await;
+    let mut cluster = start(|config| config.storage.erase_ms_max = 1_000).await;
     for (number, (file, nth)) in ERASING.into_iter().enumerate() {
         let leader = cluster.leader().await;
         let (client, killed) = (cluster.client_of_server(leader), leader % 3 + 1);
@@ -122,12 +122,12 @@ async fn a_server_that_is_killed_while_it_destroys_a_payload_destroys_it_when_it
     }
 }
 
-/// Three servers that elect and erase soon.
-async fn start() -> ProcessCluster {
+/// Three servers that elect soon.
+async fn start(change: impl FnOnce(&mut ClusterConfig)) -> ProcessCluster {
     let mut cluster = ProcessCluster::prepare(PROGRAM, 3).await;
     cluster.reconfigure(|config| {
         (config.raft.heartbeat_ms, config.raft.election_ms_min, config.raft.election_ms_max) = (50, 400, 800);
-        config.storage.erase_ms_max = 1_000;
+        change(config);
     });
     for node_id in 1..=3 {
         cluster.start_server(node_id).await;

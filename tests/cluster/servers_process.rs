@@ -23,7 +23,7 @@ async fn servers_are_added_and_replaced_when_one_has_left_and_no_configuration_n
 
     cluster.kill(2).await;
     std::fs::remove_dir_all(&cluster.config().node(2).unwrap().data).unwrap();
-    cluster.succeed(&["init", "--replace", "--node", "2", "--keys", "keys"]).await;
+    cluster.replace(2).await;
     cluster.start_server(2).await;
     cluster.succeed(&["party", "add", "Ada Byron", "--wait", "sealed"]).await;
 }

@@ -149,6 +149,11 @@ impl ProcessCluster {
         self.servers.remove(&node_id).expect("a running server").kill().await.expect("it can be killed");
     }
 
+    /// Gives a server that has lost its directory a new one.
+    pub async fn replace(&self, node_id: u64) {
+        self.succeed(&["init", "--replace", "--node", &node_id.to_string(), "--keys", "keys"]).await;
+    }
+
     /// Sends a running server a signal, such as `STOP`.
     pub async fn signal(&self, node_id: u64, signal: &str) {
         let pid = self.pid(node_id);

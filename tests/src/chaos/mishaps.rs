@@ -173,10 +173,7 @@ impl Site {
         self.cluster.kill(follower).await;
         remove_dir_all(self.data_dir(follower)).expect("a data directory");
         load.goes_on(ENOUGH).await;
-        let node = follower.to_string();
-        self.cluster
-            .succeed(&["init", "--config", "cluster.toml", "--keys", "keys", "--node", &node, "--replace"])
-            .await;
+        self.cluster.replace(follower).await;
         self.cluster.start_server(follower).await;
     }
 

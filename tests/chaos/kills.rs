@@ -15,7 +15,10 @@ use crate::PROGRAM;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_or_follower_that_is_killed_at_an_fsync_starts_again_and_nothing_acknowledged_is_lost() {
-    let mut cluster = start(|_| {}).await;
+    let elect_soon = |config: &mut ClusterConfig| {
+        (config.raft.heartbeat_ms, config.raft.election_ms_min, config.raft.election_ms_max) = (50, 400, 800);
+    };
+    let mut cluster = start(elect_soon).await;
     let load = Load::start(&cluster.urls(), 2, 0).await;
     for (file, nth) in FSYNCS {
         for leads in [true, false] {
@@ -122,13 +125,10 @@ async fn a_server_that_is_killed_while_it_destroys_a_payload_destroys_it_when_it
     }
 }
 
-/// Three servers that elect soon.
+/// Three servers.
 async fn start(change: impl FnOnce(&mut ClusterConfig)) -> ProcessCluster {
     let mut cluster = ProcessCluster::prepare(PROGRAM, 3).await;
-    cluster.reconfigure(|config| {
-        (config.raft.heartbeat_ms, config.raft.election_ms_min, config.raft.election_ms_max) = (50, 400, 800);
-        change(config);
-    });
+    cluster.reconfigure(change);
     for node_id in 1..=3 {
         cluster.start_server(node_id).await;
     }

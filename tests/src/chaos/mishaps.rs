@@ -95,12 +95,16 @@ impl Site {
         self.takes_part(follower).await;
         for change in ["remove", "add"] {
             let arguments = ["cluster", change, &format!("node-{follower}")];
-            // A server that was removed does not know who leads.
+            // A server that was removed does not know who leads. If it led, it is named a moment longer; with a slow disk it
+            // would never have every block, and so never be added.
             let asked = self.cluster.client_of_server(stays);
-            let leader = until("somebody leads", async || asked.cluster().await.ok()?.leader).await;
+            let belongs = |leader: &u64| change == "remove" || *leader != follower;
+            let leader = until("a member leads", async || asked.cluster().await.ok()?.leader.filter(belongs)).await;
             let _slow = slow_disk(self.cluster.pid(leader), SLOW_ENOUGH_TO_AIM).await?;
-            let before = self.cluster.log(leader).len();
-            let is_told = async || self.cluster.log(leader)[before..].contains("other servers were to").then_some(());
+            // Whoever says it first: a leader that is slow may have given way by then.
+            let told = || self.servers().into_iter().map(|any| self.cluster.log(any).matches(CHANGED).count());
+            let before: usize = told().sum();
+            let is_told = async || (told().sum::<usize>() > before).then_some(());
             let asks = async {
                 loop {
                     self.cluster.run(&arguments).await;
@@ -113,7 +117,9 @@ impl Site {
             self.cluster.kill(leader).await;
             self.cluster.start_server(leader).await;
             load.goes_on(ENOUGH).await;
-            self.cluster.succeed(&arguments).await;
+            // An election or two may be more than the command waits for.
+            until("the change is done", async || self.cluster.run(&arguments).await.status.success().then_some(()))
+                .await;
         }
         self.takes_part(follower).await;
         Ok(())
@@ -229,6 +235,8 @@ const BETWEEN_CALLS: Duration = Duration::from_millis(100);
 const BLOCK_TIME_MAX: Duration = Duration::from_millis(300);
 /// For each fsync of a leader, so that the steps of a change are apart.
 const SLOW_ENOUGH_TO_AIM: Duration = Duration::from_millis(100);
+/// What a server says when its ledger has learned of other servers.
+const CHANGED: &str = "other servers were to";
 const COME_BACK_TO_EACH: usize = 1_000;
 /// What the name of a copy of a data directory ends with.
 const COPY: &str = "copy";

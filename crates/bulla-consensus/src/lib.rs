@@ -65,6 +65,8 @@ mod submit_error;
 mod tail;
 mod tasks;
 mod transport;
+#[cfg(test)]
+mod trio;
 mod types;
 mod unwritten;
 mod wire;

@@ -135,6 +135,10 @@ impl Consensus {
     async fn add(&self, node_id: NodeId) -> Result<MemberStep, MembershipError> {
         let engine = &self.engine;
         let name = self.named(node_id)?.to_owned();
+        if engine.has_left() {
+            // It took itself out while it led. Nobody tells it of the next leader, so Raft goes on naming it.
+            return Err(MembershipError::NoLeader);
+        }
         let follows = engine.follows(node_id);
         if engine.voters().iter().any(|(voter, _)| *voter == node_id) {
             return Ok(if engine.votes(node_id) { MemberStep::Done } else { MemberStep::UnderWay { lag_entries: 0 } });
@@ -328,5 +332,32 @@ impl Engine {
             return None;
         }
         (self.raft_voters() != [voters.clone()]).then_some(voters)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::local::LocalNetwork;
+    use crate::trio::start_all;
+
+    /// So it goes when the leader is lost in a removal, and the server that is removed wins the election.
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_that_took_itself_out_sends_on_whoever_wants_it_back() {
+        let (servers, leader) = start_all(&LocalNetwork::default(), 400).await;
+        let (left, other) = (&servers[leader as usize - 1].node, &servers[leader as usize % 3].node);
+        sleep(Duration::from_secs(1)).await;
+        let mut stay = left.engine.store.ledger().configuration().nodes;
+        stay.remove(leader as usize - 1);
+        left.change_servers(stay).await.unwrap();
+        sleep(Duration::from_secs(5)).await;
+        assert!(left.engine.has_left() && left.engine.leader() == Some(leader));
+
+        assert_eq!(left.change_member(MemberChange::Add(leader)).await, Err(MembershipError::NoLeader));
+        for _ in 0..20 {
+            other.change_member(MemberChange::Add(leader)).await.unwrap();
+            sleep(LOOK_AGAIN).await;
+        }
+        assert_eq!(left.change_member(MemberChange::Add(leader)).await, Ok(MemberStep::Done));
     }
 }

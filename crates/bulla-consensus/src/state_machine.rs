@@ -188,9 +188,9 @@ impl StateMachine {
                 self.progress.send_modify(|progress| progress.other_roots += 1);
                 let _nobody_watches = self.events.send(Event::OtherRoot { height, by });
             }
-            AttestOutcome::BadSignature | AttestOutcome::UnknownNode => {
-                tracing::error!(height, by, ?outcome, "an attestation was not valid and is ignored");
-            }
+            AttestOutcome::BadSignature => tracing::error!(height, by, "an attestation was not valid and is ignored"),
+            // It was on its way when its server was removed.
+            AttestOutcome::UnknownNode => tracing::info!(height, by, "an attestation is of no server that signs"),
             AttestOutcome::Repeated | AttestOutcome::NotClosed => {}
         }
     }

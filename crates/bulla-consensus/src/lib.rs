@@ -7,6 +7,8 @@ mod admission;
 mod answer_wire;
 #[cfg(test)]
 mod blocks_suite;
+#[cfg(test)]
+mod closing_suite;
 mod command;
 mod consensus;
 mod deviation;

@@ -15,7 +15,7 @@ use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResponse;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::command;
 use crate::engine::Engine;
@@ -103,12 +103,14 @@ impl Proposer {
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut waiting = VecDeque::new();
         loop {
+            let old = self.expected.since.map(|since| since.heard + age_max).filter(|old| *old > Instant::now());
             tokio::select! {
                 biased;
                 () = self.engine.stopped() => return,
+                () = sleep_until(old.unwrap_or_else(Instant::now)), if old.is_some() => self.close_when_due().await,
                 _ = tick.tick() => {
                     self.look_at_the_disk().await;
-                    self.close_when_old().await;
+                    self.close_when_due().await;
                 }
                 submission = queue.recv() => match submission {
                     Some(submission) => waiting.push_back(submission),
@@ -126,7 +128,7 @@ impl Proposer {
                 self.propose(gather(&mut waiting, self.engine.settings.entry_bytes_max), slot).await;
                 // Under load the tick above may not come for long.
                 self.look_at_the_disk().await;
-                self.close_when_old().await;
+                self.close_when_due().await;
             }
         }
     }
@@ -206,7 +208,7 @@ impl Proposer {
         });
     }
 
-    async fn close_when_old(&mut self) {
+    async fn close_when_due(&mut self) {
         let wanted = self.engine.wanted_servers.lock().expect("it is only replaced").take();
         if !self.engine.raft.is_leader() {
             return;
@@ -218,9 +220,16 @@ impl Proposer {
         let now_us = self.now_us();
         let age_max = Duration::from_millis(self.engine.settings.table_age_ms_max);
         let is_wanted = self.engine.wanted_block.load(Ordering::Relaxed) == self.expected.height;
-        if is_wanted || self.expected.since.is_some_and(|since| since.age(now_us) >= age_max) {
+        if is_wanted || self.has_enough() || self.expected.since.is_some_and(|since| since.age(now_us) >= age_max) {
             self.close().await;
         }
+    }
+
+    /// Whether the table is worth a block, and no other one is being sealed. So tables are small, and soon sealed, while the
+    /// servers have time; the less they have, the more records share what a block costs (decision 53).
+    fn has_enough(&self) -> bool {
+        self.expected.leaves >= self.engine.settings.table_records_enough
+            && self.engine.progress.borrow().sealed_height == self.expected.height.checked_sub(1)
     }
 
     async fn close(&mut self) {

@@ -18,6 +18,8 @@ pub struct Settings {
     pub servers: Vec<(NodeId, String)>,
     /// A table closes when it has this many records.
     pub table_records_max: u64,
+    /// A table with this many records closes as soon as all before it are sealed.
+    pub table_records_enough: u64,
     /// A table closes when it has this many bytes.
     pub table_bytes_max: u64,
     /// A table closes when its first leaf is this many milliseconds old.

@@ -17,7 +17,7 @@ pub struct LedgerSection {
     pub origin: Option<String>,
 }
 
-/// `[seal]`: a record table closes when it reaches the first of three limits.
+/// `[seal]`: a record table closes when it reaches the first of three limits, or sooner while sealing keeps up.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SealSection {
@@ -28,6 +28,8 @@ pub struct SealSection {
     pub bytes_max: u32,
     /// Milliseconds since the first record came into the table. An empty table does not close.
     pub age_ms_max: u32,
+    /// Records with which a table closes as soon as all before it are sealed, 1 to [`SealSection::RECORDS_MAX`].
+    pub records_enough: u32,
     /// Who must attest before a block is sealed.
     pub require: Require,
 }
@@ -156,7 +158,13 @@ impl LimitsSection {
 
 impl Default for SealSection {
     fn default() -> Self {
-        SealSection { records_max: 65_535, bytes_max: 33_554_432, age_ms_max: 1_000, require: Require::AllVoters }
+        SealSection {
+            records_max: 65_535,
+            bytes_max: 33_554_432,
+            age_ms_max: 1_000,
+            records_enough: 16_384,
+            require: Require::AllVoters,
+        }
     }
 }
 

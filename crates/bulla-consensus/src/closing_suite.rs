@@ -1,0 +1,48 @@
+//! When a table closes that is not full.
+
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::consensus::Consensus;
+use crate::local::LocalNetwork;
+use crate::trio::{MINUTE, enroll, start_all};
+
+/// Records so many at once, from a number on, and waits until the table is closed; how long after their answers that is.
+async fn closes_after(node: &Consensus, first: u128, records: u64) -> Duration {
+    let height = node.engine.store.ledger().open_table().height;
+    try_join_all((first..).take(records as usize).map(|number| enroll(node, number))).await.unwrap();
+    let answered = Instant::now();
+    let mut progress = node.engine.progress.subscribe();
+    timeout(MINUTE, progress.wait_for(|progress| progress.closed_height >= Some(height))).await.unwrap().unwrap();
+    answered.elapsed()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_table_closes_in_the_moment_in_which_it_is_old() {
+    let (servers, leader) = start_all(&LocalNetwork::default(), 400).await;
+    let node = &servers[leader as usize - 1].node;
+    let age_ms = node.engine.settings.table_age_ms_max;
+    for number in 1..=8 {
+        sleep(Duration::from_millis(1_003)).await;
+        let after_ms = closes_after(node, number, 1).await.as_millis() as u64;
+        assert!(after_ms.abs_diff(age_ms) <= 3, "{after_ms} ms");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_table_with_enough_records_closes_at_once_unless_another_one_waits_to_be_sealed() {
+    let network = LocalNetwork::default();
+    let (servers, leader) = start_all(&network, 400).await;
+    let node = &servers[leader as usize - 1].node;
+    let enough = node.engine.settings.table_records_enough;
+    let half_its_age = Duration::from_millis(node.engine.settings.table_age_ms_max / 2);
+    sleep(Duration::from_secs(1)).await;
+    assert!(closes_after(node, 1_000, enough - 1).await > half_its_age);
+    sleep(Duration::from_secs(1)).await;
+
+    network.set_cut(leader % 3 + 1, true);
+    assert!(closes_after(node, 2_000, enough).await < half_its_age);
+    assert!(closes_after(node, 3_000, enough).await > half_its_age, "the one before lacks a signature");
+}

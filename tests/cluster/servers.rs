@@ -146,6 +146,28 @@ async fn a_server_that_lost_its_disk_learns_who_belongs_to_the_ledger_before_it_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_learner_gets_every_block_and_none_waits_for_it_until_it_is_promoted() {
+    let mut cluster = growing(4, |_| {}).await;
+    cluster.start_node(4).await;
+    done(&cluster, 1, MemberChange::Learn(4)).await;
+    hand_over(&cluster, 1, 1).await;
+    cluster.stop_node(4).await;
+    hand_over(&cluster, 1, 2).await;
+    assert_eq!(names(cluster.node(1)).len(), 3);
+    assert_eq!(cluster.node(1).status().await.members[3].attested_height, None);
+
+    cluster.start_node(4).await;
+    done(&cluster, 1, MemberChange::Add(4)).await;
+    hand_over(&cluster, 4, 3).await;
+    assert_eq!(names(cluster.node(4)).len(), 4);
+    until("it is no learner any more", async || {
+        let step = cluster.node(1).change_member(MemberChange::Learn(4)).await;
+        matches!(step, Err(MembershipError::Refused(_))).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_only_server_stays_and_leads_until_another_one_votes() {
     let mut cluster = EmbeddedCluster::prepare_more(1, 2, |_| {});
     cluster.start_node(1).await;

@@ -1,5 +1,7 @@
 //! An operator adds a server and removes another, as the commands' own help says.
 
+use bulla_tests::embedded::until;
+use bulla_tests::http::get;
 use bulla_tests::processes::ProcessCluster;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_bulla-under-test");
@@ -19,7 +21,15 @@ async fn servers_are_added_and_replaced_when_one_has_left_and_no_configuration_n
     cluster.succeed(&["keygen", "--add", "4", "--out", "keys"]).await;
     cluster.succeed(&["init", "--node", "4", "--keys", "keys"]).await;
     cluster.start_server(4).await;
-    cluster.succeed(&["cluster", "add", "node-4"]).await;
+    let early = cluster.run(&["cluster", "promote", "node-4"]).await;
+    assert!(String::from_utf8_lossy(&early.stderr).contains("add --learner"), "{early:?}");
+    cluster.succeed(&["cluster", "add", "node-4", "--learner"]).await;
+    assert!(!cluster.succeed(&["policy"]).await.contains("node-4"));
+    let learner = cluster.config().node(4).unwrap().http.to_string();
+    assert_eq!(get(&learner, "/v1/parties", &[]).await.status, 503, "nobody tells a learner that it was sent away");
+    cluster.succeed(&["cluster", "promote", "node-4"]).await;
+    until("it answers reads", async || (get(&learner, "/v1/parties", &[]).await.status == 200).then_some(())).await;
+    assert!(cluster.succeed(&["policy"]).await.contains("node-4"));
 
     cluster.kill(2).await;
     std::fs::remove_dir_all(&cluster.config().node(2).unwrap().data).unwrap();

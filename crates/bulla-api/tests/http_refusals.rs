@@ -295,6 +295,7 @@ async fn a_path_or_query_that_says_nothing_is_refused() {
         ("GET", "/checkpoint/%FF/seal"),
         ("GET", "/checkpoint/%FF/timestamp"),
         ("GET", "/tile/%FF"),
+        ("PUT", "/v1/cluster/learners/%FF"),
         ("PUT", "/v1/cluster/servers/%FF"),
         ("DELETE", "/v1/cluster/servers/%FF"),
     ] {

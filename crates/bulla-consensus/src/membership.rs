@@ -1,7 +1,8 @@
 //! Who belongs to the ledger: servers come and go one at a time, in the ledger first and in Raft after it.
 //!
 //! ```text
-//!  add      follows as a learner ──has every block──▶ signs from the next table on ──▶ votes
+//!  learn    follows as a learner ──▶ has every block
+//!  add      the same ──▶ signs from the next table on ──▶ votes
 //!  remove   signs nothing from the next table on ──▶ votes no more, and gets no more entries
 //! ```
 //! Each call does the next step and says how far it has come; whoever asked asks again. So there is nothing under way that
@@ -43,6 +44,8 @@ pub enum MemberChange {
     Add(NodeId),
     /// It is not to any more.
     Remove(NodeId),
+    /// It is to follow and have every block, and neither to sign nor to vote yet.
+    Learn(NodeId),
 }
 
 /// How far a change has come.
@@ -129,34 +132,55 @@ impl Consensus {
         match change {
             MemberChange::Add(node_id) => self.add(node_id).await,
             MemberChange::Remove(node_id) => self.remove(node_id).await,
+            MemberChange::Learn(node_id) => self.learn(node_id).await,
         }
     }
 
     async fn add(&self, node_id: NodeId) -> Result<MemberStep, MembershipError> {
         let engine = &self.engine;
-        let name = self.named(node_id)?.to_owned();
-        if engine.has_left() {
+        if self.signs(node_id)? {
+            return Ok(if engine.votes(node_id) { MemberStep::Done } else { MemberStep::UnderWay { lag_entries: 0 } });
+        }
+        let Some(learner) = self.follow(node_id).await? else { return Ok(self.under_way(node_id)) };
+        let mut nodes = engine.store.ledger().configuration().nodes;
+        nodes.push(learner);
+        self.change_servers(nodes).await
+    }
+
+    async fn learn(&self, node_id: NodeId) -> Result<MemberStep, MembershipError> {
+        if self.signs(node_id)? {
+            return Err(MembershipError::Refused(format!("{} belongs to the ledger already", self.named(node_id)?)));
+        }
+        Ok(if self.follow(node_id).await?.is_some() { MemberStep::Done } else { self.under_way(node_id) })
+    }
+
+    /// Whether a server belongs to the ledger, where this one can know that.
+    fn signs(&self, node_id: NodeId) -> Result<bool, MembershipError> {
+        if self.engine.has_left() {
             // It took itself out while it led. Nobody tells it of the next leader, so Raft goes on naming it.
             return Err(MembershipError::NoLeader);
         }
-        let follows = engine.follows(node_id);
-        if engine.voters().iter().any(|(voter, _)| *voter == node_id) {
-            return Ok(if engine.votes(node_id) { MemberStep::Done } else { MemberStep::UnderWay { lag_entries: 0 } });
-        }
+        Ok(self.engine.voters().iter().any(|(voter, _)| *voter == node_id))
+    }
+
+    /// Has a server follow as a learner; its name and key, once it has every block.
+    async fn follow(&self, node_id: NodeId) -> Result<Option<ConfigNode>, MembershipError> {
+        let engine = &self.engine;
+        let (name, follows) = (self.named(node_id)?.to_owned(), engine.follows(node_id));
         let introduced = timeout(PATIENCE, self.introduced(node_id)).await;
         let (public_key, stored_height) = introduced.map_err(|_late| MembershipError::Silent { name: name.clone() })?;
         if !follows && !engine.has_left() {
             said(engine.raft.add_learner(node_id, EmptyNode {}, false).await);
         }
         let blocks = |height: Option<u64>| height.map_or(0, |height| height + 1);
+        let has_all = blocks(stored_height) + LACKING_MAX >= blocks(engine.store.ledger().durable().height);
+        Ok((follows && has_all).then_some(ConfigNode { name, public_key }))
+    }
+
+    fn under_way(&self, node_id: NodeId) -> MemberStep {
         let progress = self.members_progress().unwrap_or_default();
         let lag_entries = progress.iter().find(|one| one.node_id == node_id).map_or(0, |one| one.lag_entries);
-        if !follows || blocks(stored_height) + LACKING_MAX < blocks(engine.store.ledger().durable().height) {
-            return Ok(MemberStep::UnderWay { lag_entries });
-        }
-        let mut nodes = engine.store.ledger().configuration().nodes;
-        nodes.push(ConfigNode { name, public_key });
-        self.change_servers(nodes).await
+        MemberStep::UnderWay { lag_entries }
     }
 
     /// The key of a server and how far it has come, as soon as it says so: it may have been started just now.

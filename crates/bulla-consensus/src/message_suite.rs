@@ -62,6 +62,7 @@ fn requests() -> Vec<Request> {
         Request::Change(MemberChange::Remove(4)),
         Request::LogLength,
         Request::About,
+        Request::Change(MemberChange::Learn(4)),
     ]
 }
 

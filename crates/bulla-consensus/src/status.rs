@@ -66,7 +66,7 @@ pub struct MemberStatus {
     pub name: String,
     /// What it is to Raft.
     pub role: Role,
-    /// The table up to which it has signed all, as far as is known here.
+    /// The table up to which it has signed all, as far as is known here; `None` for a learner.
     pub attested_height: Option<u64>,
     /// How many tables wait for its signature.
     pub unsigned_tables: u64,
@@ -86,7 +86,7 @@ impl MemberStatus {
         let open = ledger.open_table().height;
         let unsigned = ledger.unsigned_by(&name);
         // Members sign in order of height, so the first table that waits for one tells how far it came.
-        let attested_height = unsigned.keys().next().unwrap_or(&open).checked_sub(1);
+        let attested_height = unsigned.keys().next().unwrap_or(&open).checked_sub(1).filter(|_| role != Role::Learner);
         MemberStatus {
             node_id,
             name,

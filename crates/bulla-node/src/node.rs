@@ -214,6 +214,12 @@ impl Node {
         self.0.member.is_removed()
     }
 
+    /// Whether this node's copy of the ledger names it among the servers that sign. A learner's does not, and nobody tells a
+    /// learner when it is sent away: its copy may be of any age.
+    pub fn signs(&self) -> bool {
+        self.ledger().configuration().nodes.iter().any(|node| node.name == self.identity().node_name)
+    }
+
     /// Waits until a leader is known, at most `limit`; whether one is.
     pub async fn wait_leader(&self, limit: Duration) -> bool {
         self.0.member.wait_leader(limit).await.is_some()

@@ -38,6 +38,14 @@ pub(crate) enum ClusterCommand {
     Add {
         /// The server, by its name or id in the configuration
         server: String,
+        /// Only have it follow and get every block. It signs nothing and answers no reads until `bulla cluster promote`
+        #[arg(long)]
+        learner: bool,
+    },
+    /// Have a learner sign and vote; from then on no block is sealed without it
+    Promote {
+        /// The learner, by its name or id in `bulla cluster status`
+        server: String,
     },
     /// Have a server belong to the ledger no more, be it lost or to be spared; recording goes on
     ///
@@ -70,24 +78,28 @@ impl ClusterCommand {
                 printer.show(&view.scrub, || view.scrub.as_ref().map_or_else(String::new, scrub_words));
             }
             ClusterCommand::TransferLeader { server } => {
-                let member = member(&client, &server).await?;
+                let member = member(client.cluster().await?, &server)?;
                 let leader = client.transfer_leader(member.node_id).await?;
                 printer.show(&leader, || format!("{} leads now", one_line(&member.name)));
             }
-            ClusterCommand::Add { server } => {
-                let changed = until_done(async || client.add_server(&server).await).await;
-                if matches!(&changed, Err(ClientError::Refused(problem)) if problem.code == "servers_do_not_answer") {
-                    // The leader hears nothing from one that runs and waits for somebody.
-                    takes_part(servers, &client.cluster().await?, &server).await?;
-                }
-                let changed = changed?;
-                printer.show(&changed, || format!("{} signs and votes now; {NEW_POLICY}", one_line(&changed.name)));
+            ClusterCommand::Add { server, learner: false } => add(servers, &client, &server, printer).await?,
+            ClusterCommand::Add { server, learner: true } => {
+                let changed = until_in(servers, &client, &server, async || client.add_learner(&server).await).await?;
+                let name = one_line(&changed.name);
+                printer.show(&changed, || {
+                    format!("{name} follows, and has every block; `bulla cluster promote {name}` has it sign and vote")
+                });
+            }
+            ClusterCommand::Promote { server } => {
+                let add_first = "a server becomes a learner by `bulla cluster add --learner`";
+                member(client.cluster().await?, &server).map_err(|failure| failure.and(add_first))?;
+                add(servers, &client, &server, printer).await?;
             }
             ClusterCommand::Remove { server } => {
                 let changed = until_done(async || client.remove_server(&server).await).await;
                 if matches!(&changed, Err(ClientError::Refused(problem)) if problem.code == "unknown_server") {
                     // What the server advises is meant for one that is to be added. This names those there are.
-                    member(&client, &server).await?;
+                    member(client.cluster().await?, &server)?;
                 }
                 let changed = changed?;
                 printer.show(&changed, || {
@@ -109,6 +121,27 @@ impl ClusterCommand {
         }
         Ok(Exit::Done)
     }
+}
+
+async fn add(servers: &Servers, client: &Client, server: &str, printer: &Printer) -> Result<(), Failure> {
+    let changed = until_in(servers, client, server, async || client.add_server(server).await).await?;
+    printer.show(&changed, || format!("{} signs and votes now; {NEW_POLICY}", one_line(&changed.name)));
+    Ok(())
+}
+
+/// Does all steps of letting a server in.
+async fn until_in(
+    servers: &Servers,
+    client: &Client,
+    server: &str,
+    step: impl AsyncFn() -> Result<ServerChange, ClientError>,
+) -> Result<ServerChange, Failure> {
+    let changed = until_done(step).await;
+    if matches!(&changed, Err(ClientError::Refused(problem)) if problem.code == "servers_do_not_answer") {
+        // The leader hears nothing from one that runs and waits for somebody.
+        takes_part(servers, &client.cluster().await?, server).await?;
+    }
+    Ok(changed?)
 }
 
 /// What servers say of themselves, by their ids.
@@ -175,8 +208,7 @@ async fn until_done(step: impl AsyncFn() -> Result<ServerChange, ClientError>) -
 const NEW_POLICY: &str = "whoever verifies needs the new `bulla policy`, and the old one for what is older";
 
 /// Finds a server of the cluster by its name or id.
-async fn member(client: &Client, server: &str) -> Result<MemberView, Failure> {
-    let members = client.cluster().await?.members;
+fn member(ClusterView { members, .. }: ClusterView, server: &str) -> Result<MemberView, Failure> {
     let names: Vec<String> = members.iter().map(|member| member.name.clone()).collect();
     let found = members.into_iter().find(|one| one.name == server || one.node_id.to_string() == server);
     found.ok_or_else(|| Failure::could_not(format!("there is no server {server:?}; there are {}", names.join(", "))))
@@ -265,9 +297,9 @@ fn words(view: &ClusterView, said: &Said) -> String {
         }
     }
     text.extend(view.members.iter().map(ailment));
-    let signs = |member: &MemberView| member.node_id == view.node_id && member.role != Role::Learner;
-    let belongs = view.members.iter().any(signs);
-    let reachable = view.members.iter().filter(|member| member.progress.as_ref().is_some_and(|one| one.reachable));
+    let voters = || view.members.iter().filter(|member| member.role != Role::Learner);
+    let belongs = voters().any(|member| member.node_id == view.node_id);
+    let reachable = voters().filter(|member| member.progress.as_ref().is_some_and(|one| one.reachable));
     if let Some(quarantine) = &view.quarantine {
         text += &format!(
             "\nthis server is QUARANTINED since {}: {}\nit answers no reads and rebuilds its ledger from the others; it waits for {}\n",
@@ -276,8 +308,8 @@ fn words(view: &ClusterView, said: &Said) -> String {
             one_line(&quarantine.waits_for)
         );
     } else if !belongs {
-        text += "\nthis server does not belong to the ledger: add it with `bulla cluster add`, or stop it if it was removed\n";
-    } else if 2 * reachable.count() <= view.members.len() {
+        text += "\nthis server does not belong to the ledger: add it with `bulla cluster add` or `promote`, or stop it if it was removed\n";
+    } else if 2 * reachable.count() <= voters().count() {
         text += "\nno leader reaches a majority of the servers: nothing can be recorded until it does\n";
     }
     if let Some(scrub) = &view.scrub {

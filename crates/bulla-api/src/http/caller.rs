@@ -311,7 +311,12 @@ mod tests {
         ),
         (
             "admin",
-            &["DELETE /v1/cluster/servers/{server}", "POST /v1/records/{id}/erase", "PUT /v1/cluster/servers/{server}"],
+            &[
+                "DELETE /v1/cluster/servers/{server}",
+                "POST /v1/records/{id}/erase",
+                "PUT /v1/cluster/learners/{server}",
+                "PUT /v1/cluster/servers/{server}",
+            ],
         ),
     ];
 

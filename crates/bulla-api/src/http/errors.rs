@@ -42,6 +42,8 @@ pub(crate) enum Cause {
     NotReady,
     /// This node belongs to the ledger no more.
     Removed,
+    /// It does not yet.
+    NotAdded,
     /// This node rebuilds its ledger, so it takes no part.
     Quarantined {
         /// Why.
@@ -196,6 +198,7 @@ impl ApiError {
             Cause::Overloaded(_) => (StatusCode::TOO_MANY_REQUESTS, "overloaded", true),
             Cause::NotReady => (StatusCode::SERVICE_UNAVAILABLE, "not_ready", true),
             Cause::Removed => (StatusCode::SERVICE_UNAVAILABLE, "removed", true),
+            Cause::NotAdded => (StatusCode::SERVICE_UNAVAILABLE, "not_added", true),
             Cause::Internal(_) => (StatusCode::INTERNAL_SERVER_ERROR, "internal_error", true),
         };
         Problem {
@@ -248,8 +251,11 @@ impl ApiError {
             Cause::NotReady => {
                 "this node reaches no leader with a majority of the servers, or is far behind it; ask another one, or later".to_owned()
             }
-            Cause::Removed => "this server was removed from the ledger, and its copy gets no newer; ask another one; its \
+            Cause::Removed => "this server was removed from the ledger, so its copy may be old; ask another one; its \
                  operator stops it, or adds it again with `bulla cluster add`"
+                .to_owned(),
+            Cause::NotAdded => "this server does not belong to the ledger yet, so its copy may be old; ask another one; its \
+                 operator runs `bulla cluster add`, or `bulla cluster promote` for a learner"
                 .to_owned(),
             Cause::Internal(_) => "this node failed to answer; its log says why".to_owned(),
         }

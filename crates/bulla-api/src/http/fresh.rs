@@ -28,6 +28,9 @@ async fn new_enough(State(app): State<App>, request: Request, next: Next) -> Res
         if app.node.is_removed() {
             return Err(Cause::Removed.into());
         }
+        if !app.node.signs() {
+            return Err(Cause::NotAdded.into());
+        }
         if is_linearizable(request.headers())? && !app.node.catch_up(CATCH_UP).await {
             return Err(Cause::NotReady.into());
         }

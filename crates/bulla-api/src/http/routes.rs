@@ -53,7 +53,7 @@ const AUDITOR: Option<Role> = Some(Role::Auditor);
 const OPERATOR: Option<Role> = Some(Role::Operator);
 const ADMIN: Option<Role> = Some(Role::Admin);
 
-pub(super) const ROUTES: [Route; 43] = [
+pub(super) const ROUTES: [Route; 44] = [
     route("/", &[("GET", READER)], || get(home::home)),
     route("/checkpoint", &[("GET", PUBLIC)], || get(tiles::checkpoint)),
     route("/checkpoint/{size}", &[("GET", PUBLIC)], || get(tiles::checkpoint_of_size)),
@@ -84,6 +84,7 @@ pub(super) const ROUTES: [Route; 43] = [
     route("/v1/classes/{id}", &[("GET", READER)], || get(parties::class)),
     route("/v1/cluster", &[("GET", READER)], || get(cluster::cluster)),
     route("/v1/cluster/leader", &[("POST", OPERATOR)], || axum::routing::post(cluster::transfer_leader)),
+    route("/v1/cluster/learners/{server}", &[("PUT", ADMIN)], || axum::routing::put(servers::add_learner)),
     route("/v1/cluster/servers/{server}", &[("PUT", ADMIN), ("DELETE", ADMIN)], || {
         axum::routing::put(servers::add).delete(servers::remove)
     }),

@@ -14,8 +14,8 @@ use super::errors::ApiError;
 use super::extract::Segment;
 use crate::administered::record_act;
 
-/// Has a server that the configuration names belong to the ledger: it follows, then signs, then votes. Repeat the call
-/// until it answers 200; whoever leads meanwhile, and whatever stops.
+/// Has a server that the configuration names belong to the ledger: it follows, unless it is a learner already, then signs,
+/// then votes. Repeat the call until it answers 200; whoever leads meanwhile, and whatever stops.
 #[utoipa::path(put, path = "/v1/cluster/servers/{server}", tag = "operate",
     params(("server" = String, Path, description = "Its name or id in the configuration of the servers.")), responses(
     (status = 200, description = "It signs and votes.", body = ServerChange),
@@ -28,6 +28,22 @@ pub(crate) async fn add(
     Segment(server): Segment<String>,
 ) -> Result<(StatusCode, Json<ServerChange>), ApiError> {
     change(&app, &caller, &server, MemberChange::Add).await
+}
+
+/// Has a server that the configuration names follow as a learner: it gets every block, and none waits for it. Repeat the
+/// call until it answers 200. It is promoted, or sent away, under `/v1/cluster/servers`.
+#[utoipa::path(put, path = "/v1/cluster/learners/{server}", tag = "operate",
+    params(("server" = String, Path, description = "Its name or id in the configuration of the servers.")), responses(
+    (status = 200, description = "It follows, and has every block.", body = ServerChange),
+    (status = 202, description = "It is on its way: call again.", body = ServerChange),
+    (status = "default", body = Problem, content_type = "application/problem+json"),
+))]
+pub(crate) async fn add_learner(
+    State(app): State<App>,
+    Extension(caller): Extension<Caller>,
+    Segment(server): Segment<String>,
+) -> Result<(StatusCode, Json<ServerChange>), ApiError> {
+    change(&app, &caller, &server, MemberChange::Learn).await
 }
 
 /// Has a server belong to the ledger no more: it signs nothing from the next table on, then votes no more. Repeat the call
@@ -57,7 +73,11 @@ async fn change(
     let named = named.ok_or_else(|| MembershipError::UnknownServer(server.to_owned()))?;
     let change = change(named.node_id);
     if app.changing.begins(change, &caller.to_string()) {
-        let is_to = if let MemberChange::Add(_) = change { "added" } else { "removed" };
+        let is_to = match change {
+            MemberChange::Add(_) => "added",
+            MemberChange::Learn(_) => "a learner",
+            MemberChange::Remove(_) => "removed",
+        };
         record_act(&app.node, "servers_change_asked", &named.name, format!("{caller} asked that it be {is_to}"));
     }
     let step = app.node.change_member(change).await;

@@ -190,6 +190,15 @@ impl Client {
         self.exchange.send(&["v1", "cluster", "servers", server], request).await?.json()
     }
 
+    /// The same to have one follow as a learner, which [`Client::add_server`] promotes.
+    ///
+    /// # Errors
+    /// As [`Client::add_server`], and when it belongs to the ledger already.
+    pub async fn add_learner(&self, server: &str) -> Result<ServerChange, ClientError> {
+        let request = |http: &reqwest::Client, url| self.exchange.meant(http.put(url));
+        self.exchange.send(&["v1", "cluster", "learners", server], request).await?.json()
+    }
+
     /// The same to remove one.
     ///
     /// # Errors

@@ -72,7 +72,7 @@ fn comment(fault: &Fault) -> String {
 }
 
 /// What neither the ledger nor the request is to blame for: a cause for each code, and what it means.
-fn failures() -> [(Cause, &'static str); 16] {
+fn failures() -> [(Cause, &'static str); 17] {
     let (name, what, detail) = (String::new, String::new(), String::new());
     [
         (Cause::Submit(SubmitError::Unavailable { leader: None }), "no majority answered in time; it may be recorded"),
@@ -89,6 +89,7 @@ fn failures() -> [(Cause, &'static str); 16] {
         (Cause::Overloaded(Overload::Connections), "the server has as much to do as it takes on"),
         (Cause::NotReady, "the server reaches no leader with a majority; ask another one"),
         (Cause::Removed, "the server was removed from the ledger; ask another one"),
+        (Cause::NotAdded, "the server is a learner, or still to be added; ask another one"),
         (Cause::Quarantined { reason: name(), waits_for: name() }, "the server rebuilds its ledger; ask another one"),
         (Cause::Internal(name()), "a defect of the server, whose log says more"),
     ]

@@ -73,6 +73,7 @@ use headers::Headers;
         cluster::cluster,
         cluster::transfer_leader,
         servers::add,
+        servers::add_learner,
         servers::remove,
         incidents::incidents,
         cluster::live,

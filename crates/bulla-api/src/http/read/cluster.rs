@@ -61,8 +61,9 @@ pub(crate) async fn ready(State(app): State<App>) -> Result<&'static str, ApiErr
     match app.node.quarantine() {
         Some(QuarantineStatus { reason, waits_for, .. }) => Err(Cause::Quarantined { reason, waits_for }.into()),
         None if app.node.is_removed() => Err(Cause::Removed.into()),
-        None if app.node.leader().await.is_some() => Ok("ready\n"),
-        None => Err(Cause::NotReady.into()),
+        None if app.node.leader().await.is_none() => Err(Cause::NotReady.into()),
+        None if !app.node.signs() => Err(Cause::NotAdded.into()),
+        None => Ok("ready\n"),
     }
 }
 

@@ -112,7 +112,7 @@ async fn a_server_that_was_replaced_is_refused_for_ever_and_the_new_one_is_not()
     fs::rename(&old, &data).unwrap();
     for _restart in 0..2 {
         cluster.start_node(server).await;
-        let quarantine = quarantine(cluster.node(server), "bulla init --replace").await;
+        let quarantine = quarantine(cluster.node(server), "bulla node replace").await;
         assert!(quarantine.reason.contains("another data directory"), "{}", quarantine.reason);
         let refused = cluster.node(server).asset(asset(1));
         assert!(matches!(refused, Err(StorageError::Quarantined { .. })), "{refused:?}");

@@ -21,25 +21,24 @@ async fn a_server_that_lost_its_disk_comes_back_by_replace_and_nothing_acknowled
     cluster.kill(3).await;
     std::fs::remove_dir_all(&cluster.config().node(3).unwrap().data).unwrap();
 
-    let init = ["init", "--config", "cluster.toml", "--keys", "keys", "--node", "3"];
-    cluster.succeed(&init).await;
+    cluster.succeed(&["init", "--config", "cluster.toml", "--keys", "keys", "--node", "3"]).await;
     cluster.start_server(3).await;
     let refused = until("the server says that it is refused, and what to do", async || {
         let quarantine = server.cluster().await.ok()?.quarantine?;
-        quarantine.waits_for.contains("bulla init --replace").then_some(quarantine)
+        quarantine.waits_for.contains("bulla node replace").then_some(quarantine)
     })
     .await;
     assert!(refused.reason.contains("another data directory"), "{}", refused.reason);
-    assert!(cluster.log(3).contains("bulla init --replace"), "the log says it too");
+    assert!(cluster.log(3).contains("bulla node replace"), "the log says it too");
     until("whoever asks another server is told as well", async || {
         let status = cluster.succeed(&["cluster", "status"]).await;
         let told = status.lines().find(|line| line.starts_with("node-3 says: "))?;
-        told.contains("bulla init --replace").then_some(())
+        told.contains("bulla node replace").then_some(())
     })
     .await;
 
     cluster.kill(3).await;
-    cluster.succeed(&[&init[..], &["--replace"]].concat()).await;
+    cluster.replace(3).await;
     cluster.start_server(3).await;
     until("it takes part again", async || {
         let incidents = server.incidents(&PageQuery::default()).await.ok()?.items;
@@ -54,10 +53,10 @@ async fn a_server_that_lost_its_disk_comes_back_by_replace_and_nothing_acknowled
         until("the server has the record", async || server.record(record_id, false).await.ok()).await;
     }
 
-    let again = cluster.run(&[&init[..], &["--replace"]].concat()).await;
+    let again = cluster.run(&["node", "replace", "3"]).await;
     assert_eq!(again.status.code(), Some(2), "a server in use is not replaced");
     cluster.kill(3).await;
-    let again = cluster.run(&[&init[..], &["--replace"]].concat()).await;
+    let again = cluster.run(&["node", "replace", "3"]).await;
     let words = String::from_utf8_lossy(&again.stderr).into_owned();
     assert!(words.contains("nothing says that it is out of date"), "{words}");
 }

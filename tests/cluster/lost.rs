@@ -106,7 +106,7 @@ async fn a_ledger_whose_servers_are_all_destroyed_goes_on_from_its_backup_and_ol
     cluster.kill(3).await;
     fs::remove_dir_all(&cluster.config().node(3).unwrap().data).unwrap();
     cluster.succeed(&["backup", "restore", "second-backup", "--node", "3", "--keys", "new-keys/node-3"]).await;
-    cluster.succeed(&["init", "--replace", "--node", "3", "--keys", "new-keys/node-3"]).await;
+    cluster.succeed(&["node", "replace", "3", "--keys", "new-keys/node-3"]).await;
     cluster.start_server(3).await;
     let last = enroll(&client, 22).await;
     let policy = fs::read_to_string(cluster.directory().join("new-policy")).unwrap();

@@ -89,7 +89,7 @@ async fn a_directory_without_an_identity_is_refused_with_what_to_run() {
     let cluster = ProcessCluster::prepare(PROGRAM, 1).await;
     changed(&cluster, |config| config.nodes[0].data = cluster.directory().join("nothing"));
     let words = expect![[r#"
-        DIR/nothing holds no identity of a server; run `bulla keygen` once for the whole cluster, then `bulla init --config changed.toml --node 1`, with `--replace` if this server had a directory before
+        DIR/nothing holds no identity of a server; run `bulla keygen` once for the whole cluster, then `bulla init --config changed.toml --node 1`, or `bulla node replace` if this server had a directory before
     "#]];
     check(&cluster, &SERVE, &words).await;
     fs::create_dir(cluster.directory().join("nothing")).unwrap();
@@ -102,7 +102,7 @@ async fn a_file_in_the_place_of_the_directory_is_refused() {
     fs::write(cluster.directory().join("file"), "important").unwrap();
     changed(&cluster, |config| config.nodes[0].data = cluster.directory().join("file"));
     check(&cluster, &SERVE, &expect![[r#"
-        DIR/file holds no identity of a server; run `bulla keygen` once for the whole cluster, then `bulla init --config changed.toml --node 1`, with `--replace` if this server had a directory before
+        DIR/file holds no identity of a server; run `bulla keygen` once for the whole cluster, then `bulla init --config changed.toml --node 1`, or `bulla node replace` if this server had a directory before
     "#]]).await;
     check(&cluster, &["init", "--config", "changed.toml", "--node", "1"], &expect![[r#"
         the data directory cannot take this node's identity: create DIR/file failed; check the disk and the permissions of the data directory: File exists (os error 17)

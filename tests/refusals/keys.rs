@@ -56,7 +56,7 @@ async fn the_keys_of_another_server_are_not_installed() {
 #[tokio::test]
 async fn a_ledger_with_one_server_is_told_to_restore_its_backup() {
     let cluster = ProcessCluster::prepare(PROGRAM, 1).await;
-    check(&cluster, &["init", "--replace", "--keys", "keys", "--node", "1"], &expect![[r#"
+    check(&cluster, &["node", "replace", "1", "--keys", "keys"], &expect![[r#"
         this ledger has one server, so nobody else has its records; have it go on from its backup: `bulla backup restore BACKUP --all --keys NEW`
     "#]]).await;
 }

@@ -151,7 +151,7 @@ impl ProcessCluster {
 
     /// Gives a server that has lost its directory a new one.
     pub async fn replace(&self, node_id: u64) {
-        self.succeed(&["init", "--replace", "--node", &node_id.to_string(), "--keys", "keys"]).await;
+        self.succeed(&["node", "replace", &node_id.to_string(), "--keys", "keys"]).await;
     }
 
     /// Sends a running server a signal, such as `STOP`.

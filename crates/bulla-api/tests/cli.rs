@@ -154,7 +154,7 @@ fn a_server_without_an_identity_says_what_to_run() {
         &["serve", "--node", "north"],
         &expect![[r#"
         exit 2
-        bulla: north holds no identity of a server; run `bulla keygen` once for the whole cluster, then `bulla init --config cluster.toml --node 1`, with `--replace` if this server had a directory before
+        bulla: north holds no identity of a server; run `bulla keygen` once for the whole cluster, then `bulla init --config cluster.toml --node 1`, or `bulla node replace` if this server had a directory before
     "#]],
     );
     check(

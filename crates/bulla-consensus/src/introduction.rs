@@ -65,7 +65,7 @@ impl Refusal {
     fn remedy(&self) -> String {
         let remedy = match self {
             Self::OtherDirectory => {
-                "if that directory is lost, stop this server, run `bulla init --replace` for it, and start it again; \
+                "if that directory is lost, stop this server, run `bulla node replace` for it, and start it again; \
                  if it is not lost, start the server with that one"
             }
             Self::Doubled => "stop one of the two; if this one is to stay, start it again after that",

@@ -18,6 +18,7 @@ mod import;
 mod init;
 mod keygen;
 mod names;
+mod node;
 mod party;
 mod policy;
 mod print;
@@ -95,6 +96,9 @@ enum Command {
     Keygen(keygen::Keygen),
     Init(init::Init),
     Serve(serve::Serve),
+    /// Replace a server that has lost its disk
+    #[command(subcommand)]
+    Node(node::NodeCommand),
     /// Say who may call the servers: make, list and end tokens
     #[command(subcommand)]
     Token(token::TokenCommand),
@@ -155,7 +159,7 @@ enum Command {
 pub(crate) fn command() -> clap::Command {
     let servers = Servers::augment_args(clap::Command::new("servers"));
     let unlisted: Vec<clap::Arg> = servers.get_arguments().map(|setting| setting.clone().hide(true)).collect();
-    ["demo", "drill", "keygen", "init", "serve", "token", "sample", "recover", "completion"]
+    ["demo", "drill", "keygen", "init", "serve", "node", "token", "sample", "recover", "completion"]
         .into_iter()
         .fold(Arguments::command(), |all, name| all.mut_subcommand(name, |one| one.args(unlisted.clone())))
         // A witness has policies of its own.
@@ -191,6 +195,7 @@ fn run(arguments: Arguments) -> Result<Exit, Failure> {
             Command::Keygen(command) => command.run(&printer),
             Command::Init(command) => command.run(&printer),
             Command::Serve(command) => command.run(&printer).await,
+            Command::Node(command) => command.run(&printer),
             Command::Token(command) => command.run(&printer),
             Command::Backup(command) => command.run(servers, &printer).await,
             Command::Recover(command) => command.run(&printer),

@@ -88,7 +88,7 @@ fn identity(me: &ClusterNode, serve: &Serve) -> Result<Identity, Failure> {
     identity_files::load(&me.data).map_err(|error| match &error {
         StorageError::NoIdentity { path } => Failure::could_not(format!(
             "{} holds no identity of a server; run `bulla keygen` once for the whole cluster, then \
-             `bulla init --config {} --node {}`, with `--replace` if this server had a directory before",
+             `bulla init --config {} --node {}`, or `bulla node replace` if this server had a directory before",
             path.display(),
             serve.config.display(),
             me.id

@@ -75,7 +75,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Gives a server that does not run an empty disk in place of its own, as an operator does with `bulla init --replace`.
+    /// Gives a server that does not run an empty disk in place of its own, as an operator does with `bulla node replace`.
     pub(crate) fn replace_disk(&self, at: usize) -> Result<(), Failure> {
         let node = &self.config.nodes[at];
         fs::remove_dir_all(&node.data)

@@ -1,0 +1,58 @@
+//! `bulla node`: what is done to one server, on its own machine.
+
+use std::path::PathBuf;
+
+use bulla_node::Node;
+use clap::Subcommand;
+
+use super::exit::chain;
+use super::init::{find, show_ready};
+use super::keygen::load;
+use super::{Exit, Failure, Printer};
+use crate::keygen::{KeyFilesError, install};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum NodeCommand {
+    /// Have a new data directory take the place of one that is lost
+    ///
+    /// A server has lost its disk, or says that it was refused? On that server, with the others running:
+    ///
+    ///   1. Make sure that the old one does not run any more, anywhere
+    ///   2. bulla node replace N --keys DIR
+    ///   3. bulla serve --node N
+    ///
+    /// It fetches everything from the others and takes part when it has it; nothing that was acknowledged is lost. `bulla cluster status` says what it waits for. Replace one server at a time.
+    #[command(verbatim_doc_comment)]
+    Replace {
+        /// The server, by its name or id in the configuration
+        server: String,
+        /// The configuration of the cluster
+        #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
+        config: PathBuf,
+        /// The directory that `bulla keygen` made
+        #[arg(long, value_name = "DIR", default_value = "keys")]
+        keys: PathBuf,
+    },
+}
+
+impl NodeCommand {
+    pub(crate) fn run(self, printer: &Printer) -> Result<Exit, Failure> {
+        let NodeCommand::Replace { server, config: path, keys } = self;
+        let config = load(&path)?;
+        let node = find(&config, &server)?;
+        if config.nodes.len() == 1 {
+            let advice = "this ledger has one server, so nobody else has its records; have it go on from its backup: `bulla \
+                          backup restore BACKUP --all --keys NEW`";
+            return Err(Failure::could_not(advice));
+        }
+        let was_restored = match install(&keys, node) {
+            Ok(identity) => identity.genesis.recovered_from.is_some(),
+            // It was set up anew, and refused.
+            Err(KeyFilesError::Installed { .. }) => false,
+            Err(error) => return Err(Failure::could_not(chain(&error))),
+        };
+        Node::replace(&node.data).map_err(|error| Failure::could_not(chain(&error)))?;
+        show_ready(&[node], &path, was_restored, printer);
+        Ok(Exit::Done)
+    }
+}

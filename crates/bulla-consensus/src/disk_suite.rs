@@ -25,6 +25,20 @@ async fn a_leader_whose_disk_hangs_has_another_server_lead_and_recording_goes_on
     }
     assert!(recorded > 200, "only {recorded} of some 500 within a minute");
     assert_ne!(asked.engine.leader(), Some(leader));
+    let [hangs, works] = [&servers[leader as usize - 1].node, asked].map(|node| node.engine.log_load());
+    assert!(hangs.unstored_tables > 4 && works.unstored_tables <= 1, "{hangs:?}, {works:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_nobody_hears_tells_of_the_entries_that_wait() {
+    let network = LocalNetwork::default();
+    let (servers, leader) = start_all(&network, 4_000).await;
+    let node = &servers[leader as usize - 1].node;
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(node.engine.log_load().unapplied_entries, 0);
+    network.set_cut(leader, true);
+    enroll(node, 1).await.unwrap_err();
+    assert_eq!(node.engine.log_load().unapplied_entries, 2, "the request, and the Close of its table");
 }
 
 #[tokio::test(start_paused = true)]

@@ -21,6 +21,7 @@ use crate::incident::Notice;
 use crate::log_store::LogTail;
 use crate::membership::WantedServers;
 use crate::message::{self, Reply, Request};
+use crate::pace::LogLoad;
 use crate::quarantine::QuarantineDoor;
 use crate::replay::ReplayFrom;
 use crate::scrubber::Scrubbing;
@@ -156,6 +157,17 @@ impl Engine {
             self.wanted_block.store(self.store.ledger().open_table().height, Ordering::Relaxed);
         }
         Ok(covered >= held)
+    }
+
+    /// What waits between the log and the block files.
+    pub(crate) fn log_load(&self) -> LogLoad {
+        let applied = self.raft.metrics().borrow_watched().last_applied.map_or(0, |log_id| log_id.index);
+        LogLoad {
+            unwritten_bytes: self.log_tail.unwritten_bytes(),
+            slow_writes: self.log_tail.slow_writes(),
+            unapplied_entries: self.log_tail.end().last_index.unwrap_or(0).saturating_sub(applied),
+            unstored_tables: self.progress.borrow().unstored(),
+        }
     }
 
     /// The leader as far as this node knows.

@@ -18,7 +18,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use crate::command;
-use crate::pace::{LogLoad, Pace};
+use crate::pace::Pace;
 use crate::planted::Bug;
 use crate::quarantine::QuarantineDoor;
 use crate::types::{Entry, LogId, Payload, TypeConfig, Vote};
@@ -89,9 +89,8 @@ impl LogTail {
         self.shared.pace.slow_writes()
     }
 
-    pub(crate) fn load(&self) -> LogLoad {
-        let unwritten_bytes = self.shared.tail().unwritten.bytes();
-        LogLoad { unwritten_bytes, slow_writes: self.slow_writes() }
+    pub(crate) fn unwritten_bytes(&self) -> usize {
+        self.shared.tail().unwritten.bytes()
     }
 
     /// Waits until all that was asked of the log before is on the disk, also what can wait: a purge.

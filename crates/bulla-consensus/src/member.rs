@@ -231,7 +231,7 @@ impl Member {
 
     /// How this member's log keeps up.
     pub fn log_load(&self) -> LogLoad {
-        self.run().map(|run| run.engine.log_tail.load()).unwrap_or_default()
+        self.run().map(|run| run.engine.log_load()).unwrap_or_default()
     }
 
     /// How many processes this member has refused because another one answered as the same server.

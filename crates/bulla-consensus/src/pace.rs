@@ -32,6 +32,10 @@ pub struct LogLoad {
     pub unwritten_bytes: usize,
     /// Writes within the last minute that took half a second or more.
     pub slow_writes: usize,
+    /// Entries of the log that are not applied yet.
+    pub unapplied_entries: u64,
+    /// Tables that are closed, and in memory only.
+    pub unstored_tables: u64,
 }
 
 impl Pace {

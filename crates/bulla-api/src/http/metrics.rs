@@ -127,6 +127,8 @@ async fn measure(app: &App) {
         ("bulla_queue_bytes", app.node.queue_bytes() as f64),
         ("bulla_log_unwritten_bytes", log.unwritten_bytes as f64),
         ("bulla_log_slow_writes", log.slow_writes as f64),
+        ("bulla_log_unapplied_entries", log.unapplied_entries as f64),
+        ("bulla_unstored_tables", log.unstored_tables as f64),
         ("bulla_quarantined", f64::from(u8::from(status.quarantine.is_some()))),
     ];
     counter!("bulla_fsyncs_total", "node" => node.clone()).absolute(app.node.ledger().fsyncs());
@@ -220,6 +222,8 @@ fn describe() {
     describe_gauge!("bulla_certificates", "certificates that are put together, or wait to be sent");
     describe_gauge!("bulla_log_unwritten_bytes", "bytes of entries that wait to be written to the log");
     describe_gauge!("bulla_log_slow_writes", "writes of the log in the last minute that took half a second or more");
+    describe_gauge!("bulla_log_unapplied_entries", "entries of the log that wait to be agreed upon, or applied");
+    describe_gauge!("bulla_unstored_tables", "closed tables that wait to be written to block files");
     describe_counter!("bulla_doubles_refused_total", "processes refused because another one runs as the same server");
     describe_gauge!("bulla_recorded_size", "leaves recorded, headers included");
     describe_gauge!("bulla_sealed_height", "height of the newest sealed block; -1 before the first");

@@ -1,5 +1,6 @@
 //! `bulla bench` tells figures of what it has checked.
 
+use bulla_sealing::{ConfigLeaf, Policy, SigningKey};
 use bulla_tests::embedded::until;
 use bulla_tests::processes::ProcessCluster;
 use serde_json::Value;
@@ -22,9 +23,12 @@ async fn a_measurement_of_servers_of_its_own_tells_rates_latencies_and_what_they
     assert!(0.0 < between_ms && between_ms <= sealed_ms, "{told:#}");
     assert!(measured["read_per_s"].as_f64() > Some(0.0), "{told:#}");
     let each = &told["each_server"];
-    assert!(each["disk_bytes"]["blocks"].as_u64() > Some(0), "{told:#}");
+    assert!(each["disk_bytes_per_record"]["blocks"].as_f64() > Some(128.0), "{told:#}");
     // More than what came, for that is in the log and in a block.
     assert!(each["written_bytes_per_transfer"].as_f64() > Some(256.0), "{told:#}");
+    let processes = &told["processes"];
+    assert_eq!(processes["followers_us_per_transfer"].as_array().map(Vec::len), Some(2), "{told:#}");
+    assert!(processes["leader_reads_per_core_s"].as_f64() > Some(0.0), "{told:#}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -34,7 +38,7 @@ async fn an_embedded_server_leads_and_is_measured_through_its_api() {
     let told = here.succeed(&arguments.split(' ').collect::<Vec<_>>()).await;
     let told: Value = serde_json::from_str(&told).unwrap();
     assert_eq!(told["measured"]["transfers"], 500, "{told:#}");
-    assert!(told["each_server"]["disk_bytes"]["blocks"].as_u64() > Some(0), "{told:#}");
+    assert!(told["processes"]["callers_us_per_transfer"].is_null(), "they are within the leader: {told:#}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -54,20 +58,40 @@ async fn a_ledger_that_runs_is_measured_with_units_in_json() {
     let cluster = ProcessCluster::start(PROGRAM, 1).await;
     let home = tempfile::tempdir().unwrap();
     let page = home.path().join("page.html");
-    let arguments =
-        "bench --running --seconds 1 --callers 3 --batch 7 --goods quantity --parties 20 --format json --page";
-    let arguments: Vec<&str> = arguments.split(' ').chain(page.to_str()).collect();
+    let url = cluster.urls().remove(0);
+    let arguments = "bench --seconds 1 --callers 3 --batch 7 --goods quantity --parties 20 --format json --page";
+    let arguments: Vec<&str> = arguments.split(' ').chain(page.to_str()).chain(["--url", &url]).collect();
     let words = cluster.succeed(&arguments).await;
     assert!(words.contains("transfers, each of them where it must be"), "{words}");
+    assert!(words.contains("new leaves verify, signed by all servers that they name"), "{words}");
     let page = std::fs::read_to_string(page).unwrap();
     assert!(page.contains(words.trim_end()) && page.matches("<svg").count() == 2, "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ledger_that_others_have_signed_than_the_policy_names_gets_no_figures() {
+    let cluster = ProcessCluster::start(PROGRAM, 1).await;
+    let genesis = std::fs::read(cluster.directory().join("keys/node-1/genesis.leaf")).unwrap();
+    let mut other = ConfigLeaf::decode(&genesis).unwrap();
+    other.nodes[0].public_key = SigningKey::from_bytes(&[7; 32]).verifying_key().to_bytes();
+    cluster.succeed(&["party", "add", "Central stores"]).await;
+    let url = cluster.urls().remove(0);
+    for (policy, is_its_own) in [(cluster.policy(), true), (Policy::from_config(&other).unwrap(), false)] {
+        std::fs::write(cluster.directory().join("policy.txt"), policy.to_text()).unwrap();
+        let arguments = "--json bench --transfers 300 --batch 10 --assets 1024 --parties 20 --policy policy.txt --url";
+        let output = cluster.run(&arguments.split(' ').chain([url.as_str()]).collect::<Vec<_>>()).await;
+        let told = serde_json::from_slice::<Value>(&output.stdout).unwrap_or_default();
+        assert_eq!(told["leaves_verified"].as_u64() > Some(300), is_its_own, "{output:?}");
+        assert_eq!(String::from_utf8_lossy(&output.stderr).contains("sign"), !is_its_own, "{output:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_measurement_whose_servers_are_gone_says_so_and_does_not_wait_for_seals() {
     let cluster = ProcessCluster::start(PROGRAM, 1).await;
     let client = cluster.client();
-    let arguments = "bench --running --seconds 600 --callers 2 --batch 50 --assets 1024 --parties 100";
+    let arguments = "bench --seconds 600 --callers 2 --batch 50 --assets 1024 --parties 100 --url";
+    let arguments = format!("{arguments} {}", cluster.urls()[0]);
     let arguments: Vec<&str> = arguments.split(' ').collect();
     let gone = async {
         // More than there is before anything is moved.

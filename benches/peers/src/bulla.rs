@@ -21,6 +21,9 @@ pub async fn run(program: &Path, arguments: &str, seconds: u64) -> Result<Figure
 
 fn figures(told: &str) -> Result<Figures, Failure> {
     let told: Value = serde_json::from_str(told).map_err(because("`bulla bench --json` tells no JSON"))?;
+    if told["machine"]["durable"] == false {
+        return Err(Failure("temporary files are in memory here; set TMPDIR to a directory on a disk".to_owned()));
+    }
     let measured = &told["measured"];
     let per_s = measured["sealed_per_s"].as_f64();
     let per_s = per_s.ok_or_else(|| Failure(format!("`bulla bench --json` does not tell what was sealed: {told}")))?;
@@ -36,5 +39,6 @@ mod tests {
         let told = r#"{"measured":{"recorded_per_s":9000,"sealed_per_s":8000,"recorded_ms":{"p50":1.5,"p99":7.5}}}"#;
         assert_eq!(figures(told), Ok(Figures { per_s: 8_000.0, p99_ms: Some(7.5) }));
         assert!(figures(r#"{"measured":{}}"#).is_err());
+        assert!(figures(r#"{"measured":{"sealed_per_s":8000},"machine":{"durable":false}}"#).is_err());
     }
 }

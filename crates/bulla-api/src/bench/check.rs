@@ -1,12 +1,14 @@
 //! Whether everything is where the callers have put it, in blocks that verify and that all servers have.
 
+use std::ops::Range;
 use std::path::Path;
 
-use bulla_client::{Client, Named, PageQuery, Replay};
+use bulla_client::{AuditError, Client, Named, PageQuery, Replay, SealedTiles, TILE_WIDTH};
 use bulla_node::{BlockFiles, read_ahead};
 use bulla_sealing::{Checkpoint, Policy};
-use futures::{StreamExt, TryStreamExt, stream};
+use tokio::time::{sleep, timeout};
 
+use super::sealing::{LOOK_AGAIN, SEALS_IN};
 use super::work::{Extent, Goods, ISSUED, Share};
 use crate::cli::{Failure, chain};
 use crate::scratch::{Cluster, wait};
@@ -60,18 +62,57 @@ fn replay(data: &Path, policy: &Policy, signed: &Checkpoint) -> Result<u64, Unve
 
 type Unverified = Box<dyn std::error::Error + Send + Sync>;
 
-/// Of many assets some are asked for, evenly among all.
-async fn holders(extent: Extent, shares: &[Share], client: &Client) -> Result<(), Failure> {
-    let step = extent.assets.div_ceil(ASKED_MAX) as usize;
-    let asked = (0..extent.assets).step_by(step).map(async |asset| {
-        let view = client.asset(&Named::Id(extent.asset(asset).0)).await?;
-        let expected = shares.iter().find_map(|share| share.holder(asset)).expect("every asset is somebody's");
-        match view.holder == Some(expected.0) {
-            true => Ok(()),
-            false => Err(wrong(format!("asset {} is with {:?}, not with {expected:?}", view.asset_id, view.holder))),
+/// Reads these leaves of the log under a checkpoint that all servers have signed.
+pub(crate) async fn sealed(leaves: Range<u64>, client: &Client) -> Result<(), Failure> {
+    // One that is to have the cosignatures of witnesses comes later than the seal.
+    let covering = async {
+        loop {
+            let signed = client.checkpoint().await?.sealed.checkpoint;
+            if signed.size >= leaves.end {
+                return Ok::<_, Failure>(signed);
+            }
+            sleep(LOOK_AGAIN).await;
         }
-    });
-    stream::iter(asked).buffer_unordered(AT_ONCE).try_collect().await
+    };
+    let late = |_| Failure::could_not(format!("no checkpoint has all that was sent, {SEALS_IN:?} after it was sealed"));
+    let signed = timeout(SEALS_IN, covering).await.map_err(late)??;
+    let read = async {
+        let mut tiles = SealedTiles::open(client, &signed).await?;
+        for index in leaves.start / TILE_WIDTH..leaves.end.div_ceil(TILE_WIDTH) {
+            tiles.entries(index).await?;
+        }
+        Ok(())
+    };
+    read.await.map_err(|error: AuditError| wrong(chain(&error)))
+}
+
+async fn holders(extent: Extent, shares: &[Share], client: &Client) -> Result<(), Failure> {
+    let (mut page, mut seen) = (PageQuery { limit: Some(PageQuery::LIMIT_MAX), after: None }, 0);
+    loop {
+        let found = client.assets(&page).await?;
+        for view in &found.items {
+            let (_, asset) = view.asset_id.as_u64_pair();
+            // A ledger that ran before has others.
+            if view.asset_id == extent.asset(asset).0 {
+                let expected = shares.iter().find_map(|share| share.holder(asset)).map(|holder| holder.0);
+                if view.holder != expected {
+                    return Err(wrong(format!(
+                        "asset {} is with {:?}, not with {expected:?}",
+                        view.asset_id, view.holder
+                    )));
+                }
+                seen += 1;
+            }
+        }
+        page.after = found.next;
+        if page.after.is_none() {
+            break;
+        }
+    }
+    match seen == extent.assets {
+        true => Ok(()),
+        false => Err(wrong(format!("there are {seen} assets, not {}", extent.assets))),
+    }
 }
 
 async fn balances(extent: Extent, shares: &[Share], client: &Client) -> Result<(), Failure> {
@@ -103,6 +144,3 @@ async fn balances(extent: Extent, shares: &[Share], client: &Client) -> Result<(
 fn wrong(what: String) -> Failure {
     Failure::no(format!("there are no figures, for the ledger is not what was recorded: {what}"))
 }
-
-const ASKED_MAX: u64 = 2_000;
-const AT_ONCE: usize = 16;

@@ -1,4 +1,4 @@
-//! What a machine does at most, and what servers on it take.
+//! The machine that is measured on: what it is, and what it does at most.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -10,16 +10,18 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 /// Physical limits, to give ratios to: absolute figures of a shared machine prove nothing.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 pub(crate) struct Limits {
     /// Appends of 4 KiB made durable, a second.
-    pub(crate) syncs_per_s: f64,
+    syncs_per_s: f64,
     /// Leaf hashes of records on one core, a second.
-    pub(crate) leaf_hashes_per_s: f64,
+    leaf_hashes_per_s: f64,
     /// Bytes appended and made durable in long pieces, a second.
-    pub(crate) written_bytes_per_s: f64,
+    written_bytes_per_s: f64,
     /// Messages as long as a transfer that another thread sends back over loopback, a second.
-    pub(crate) round_trips_per_s: f64,
+    round_trips_per_s: f64,
+    /// The type of the file system that was written to, where the system tells it.
+    file_system: Option<String>,
 }
 
 impl Limits {
@@ -46,8 +48,50 @@ impl Limits {
             leaf_hashes_per_s: 1_000.0 * thousands_per_s,
             written_bytes_per_s,
             round_trips_per_s: round_trips()?,
+            file_system: file_system(
+                &fs::read_to_string("/proc/mounts").unwrap_or_default(),
+                &directory.canonicalize()?,
+            ),
         })
     }
+
+    /// How a run stands to these, in which so many transfers were sealed a second, and so many bytes written for each by all
+    /// servers together: for people, and for programs.
+    pub(crate) fn beside(&self, sealed_per_s: f64, written_bytes: f64) -> (String, Value) {
+        let Limits { syncs_per_s, leaf_hashes_per_s, written_bytes_per_s, round_trips_per_s, file_system } = self;
+        let [syncs, hashes, round_trips] =
+            [syncs_per_s, leaf_hashes_per_s, round_trips_per_s].map(|it| sealed_per_s / it);
+        let of_disk = sealed_per_s * written_bytes / written_bytes_per_s;
+        let mut words = format!(
+            "this machine makes {syncs_per_s:.0} writes a second durable, and {leaf_hashes_per_s:.0} leaf hashes on one core: \
+             sealed are {syncs:.1} transfers for each of those, and {hashes:.4} for each of these\n\
+             it writes {:.0} MB a second in a row, of which the servers take {of_disk:.2}; and makes {round_trips_per_s:.0} round \
+             trips a second over loopback: sealed are {round_trips:.2} transfers for each",
+            written_bytes_per_s / 1e6,
+        );
+        let is_durable = !matches!(file_system.as_deref(), Some("tmpfs" | "ramfs"));
+        if !is_durable {
+            words += "\nTHESE FIGURES ARE OF NO DISK: temporary files are in memory here; set TMPDIR to a directory on a disk";
+        }
+        let value = json!({
+            "cores": thread::available_parallelism().map_or(0, usize::from), "file_system": file_system, "durable": is_durable,
+            "syncs_per_s": syncs_per_s.round(), "leaf_hashes_per_s": leaf_hashes_per_s.round(),
+            "sealed_per_sync": syncs, "sealed_per_leaf_hash": hashes,
+            "written_bytes_per_s": written_bytes_per_s.round(), "share_of_writing": of_disk,
+            "round_trips_per_s": round_trips_per_s.round(), "sealed_per_round_trip": round_trips,
+        });
+        (words, value)
+    }
+}
+
+/// The type of the file system that a path is on, by a table of mounts (`fstab(5)`).
+fn file_system(mounts: &str, path: &Path) -> Option<String> {
+    let mounts = mounts.lines().filter_map(|line| {
+        let mut fields = line.split(' ').skip(1);
+        Some((fields.next()?.replace("\\040", " "), fields.next()?))
+    });
+    // Of two at one place the later one hides the other.
+    mounts.filter(|(at, _)| path.starts_with(at)).max_by_key(|(at, _)| at.len()).map(|(_, kind)| kind.to_owned())
 }
 
 fn round_trips() -> io::Result<f64> {
@@ -70,99 +114,15 @@ fn rate(mut act: impl FnMut() -> io::Result<()>) -> io::Result<f64> {
     Ok(f64::from(times) / began.elapsed().as_secs_f64())
 }
 
-/// What a server has taken.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Taken {
-    /// Processor time.
-    pub(crate) cpu: Duration,
-    /// Of that, what the thread has that writes the log, and the one that stores blocks.
-    pub(crate) log: Duration,
-    pub(crate) blocks: Duration,
-    /// Bytes that it had written to disks.
-    pub(crate) written: u64,
-    /// The most memory that it ever had, bytes.
-    pub(crate) memory: u64,
-}
-
-/// Of a process on this machine; nothing where the system does not tell.
-pub(crate) fn taken(pid: u32) -> Option<Taken> {
-    let process = Path::new("/proc").join(pid.to_string());
-    let (_, cpu) = processor_time(&process)?;
-    let mut taken = Taken { cpu, ..Taken::default() };
-    for thread in fs::read_dir(process.join("task")).ok()?.flatten() {
-        // One that has ended meanwhile is none of those two.
-        match processor_time(&thread.path()) {
-            Some((name, time)) if name == "bulla-log" => taken.log += time,
-            Some((name, time)) if name == "bulla-blocks" => taken.blocks += time,
-            _ => {}
-        }
-    }
-    taken.written = told(&process.join("io"), "write_bytes:")?;
-    taken.memory = told(&process.join("status"), "VmHWM:")? << 10;
-    Some(taken)
-}
-
-/// The name of a process or thread, and its processor time (`proc_pid_stat(5)`).
-fn processor_time(of: &Path) -> Option<(String, Duration)> {
-    let stat = fs::read_to_string(of.join("stat")).ok()?;
-    // The name in parentheses may have anything in it; user and system time are the 12th and 13th field after it, in
-    // hundredths of a second on every Linux.
-    let (name, fields) = stat.split_once('(')?.1.rsplit_once(')')?;
-    let mut fields = fields.split_ascii_whitespace().skip(11);
-    let ticks: u64 = fields.next()?.parse::<u64>().ok()? + fields.next()?.parse::<u64>().ok()?;
-    Some((name.to_owned(), Duration::from_millis(10 * ticks)))
-}
-
-/// The number behind a name at the beginning of a line.
-fn told(path: &Path, name: &str) -> Option<u64> {
-    let text = fs::read_to_string(path).ok()?;
-    let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
-    rest.split_ascii_whitespace().next()?.parse().ok()
-}
-
-/// Bytes of the files below a data directory, by their kind.
-pub(crate) fn bytes_on_disk(data: &Path) -> Value {
-    let of = |name: &str| bytes_below(&data.join(name));
-    json!({ "blocks": of("blocks"), "rows": of("ledger.redb"), "log": of("raft"), "all": bytes_below(data) })
-}
-
-fn bytes_below(path: &Path) -> u64 {
-    match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().map(|entry| bytes_below(&entry.path())).sum(),
-        Err(_) => path.metadata().map_or(0, |metadata| metadata.len()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_process_is_told_what_it_took() {
-        let some = Duration::from_millis(10);
-        let busy = move || {
-            let began = Instant::now();
-            loop {
-                let taken = taken(std::process::id()).expect("Linux");
-                if taken.log >= some || began.elapsed() > Duration::from_secs(60) {
-                    return taken;
-                }
-            }
-        };
-        let log = std::thread::Builder::new().name("bulla-log".into()).spawn(busy).unwrap();
-        let taken = log.join().unwrap();
-        assert!(taken.cpu >= some && taken.log >= some && taken.memory > 1 << 20, "{taken:?}");
-    }
-
-    #[test]
-    fn files_are_counted_by_their_kind() {
-        let home = tempfile::tempdir().unwrap();
-        for name in ["blocks", "raft"] {
-            fs::create_dir(home.path().join(name)).unwrap();
-        }
-        for (name, bytes) in [("blocks/0", 7), ("blocks/1", 5), ("raft/0", 3), ("guard.log", 1)] {
-            fs::write(home.path().join(name), vec![0; bytes]).unwrap();
-        }
-        assert_eq!(bytes_on_disk(home.path()), json!({ "blocks": 12, "rows": 0, "log": 3, "all": 16 }));
+    fn a_directory_is_on_what_was_mounted_nearest_to_it_and_last() {
+        let mounts =
+            "/dev/a / ext4 rw 0 0\n/dev/b /tmp xfs rw 0 0\nnone /tmp tmpfs rw 0 0\n/dev/c /my\\040disk zfs rw 0 0\n";
+        let kinds = ["/tmp/x", "/tmpx", "/my disk/x"].map(|path| file_system(mounts, Path::new(path)).unwrap());
+        assert_eq!(kinds, ["tmpfs", "ext4", "zfs"]);
     }
 }

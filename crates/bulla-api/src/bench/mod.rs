@@ -10,6 +10,7 @@
 mod check;
 mod choice;
 mod comeback;
+mod cost;
 mod course;
 mod latencies;
 mod load;
@@ -17,6 +18,7 @@ mod machine;
 mod page;
 mod readers;
 mod sealing;
+mod taken;
 mod work;
 
 use std::sync::Arc;
@@ -31,15 +33,16 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::cli::{Failure, progress_bar};
-pub(crate) use check::blocks as check_blocks;
+pub(crate) use check::{blocks as check_blocks, sealed as check_sealed};
 use choice::Chance;
 pub(crate) use choice::Choice;
 pub(crate) use comeback::Comeback;
+pub(crate) use cost::{Account, Cost};
 use course::Course;
 use latencies::Latencies;
 use load::{Answered, Load, Pace};
 pub(crate) use load::{Door, Format};
-pub(crate) use machine::{Limits, Taken, bytes_on_disk, taken};
+pub(crate) use machine::Limits;
 pub(crate) use page::page;
 pub(crate) use readers::Question;
 use sealing::Sealed;
@@ -76,21 +79,21 @@ pub(crate) struct Measured {
     singles: Option<Course>,
 }
 
-/// Measures with as many clients as there are callers and readers, and one more that watches. `begins` is called when
-/// everything is there that moves.
+/// Measures with as many clients as there are callers and readers, and one more that watches. What `look` sees is told of
+/// two moments: when everything is there that moves, and when all is sealed and nothing checked yet.
 ///
 /// # Errors
 /// When a transfer is refused, a server cannot be asked, or anything is in the end where it should not be: then there are
 /// no figures.
-pub(crate) async fn measure(
+pub(crate) async fn measure<T>(
     wanted: Wanted,
     client: impl Fn() -> Result<Client, Failure>,
-    begins: impl AsyncFnOnce() -> Result<(), Failure>,
-) -> Result<Measured, Failure> {
+    look: impl AsyncFn() -> Result<T, Failure>,
+) -> Result<(Measured, [T; 2]), Failure> {
     let Wanted { extent, door, batch, time, transfers, rate, readers, question, singles } = wanted;
     let mut clients: Vec<Client> = (0..extent.callers + readers).map(|_| client()).collect::<Result<_, _>>()?;
     furnish(extent, &clients).await?;
-    begins().await?;
+    let before = look().await?;
 
     let in_bulk = extent.callers - singles;
     let every = rate.map(|rate| Duration::from_secs_f64((batch * in_bulk) as f64 / rate as f64));
@@ -148,9 +151,10 @@ pub(crate) async fn measure(
     };
     let sealed = sealing::watch(&watcher, watched.clone());
     let (answered, read, sealed) = tokio::try_join!(callers, readers, sealed)?;
+    let after = look().await?;
     let measured = Measured::of(&answered, [&read, &of_singles], &sealed, began);
     check::positions(extent, &shares, &watcher).await?;
-    Ok(measured)
+    Ok((measured, [before, after]))
 }
 
 /// Makes everything known that moves, and everybody who holds it.
@@ -191,6 +195,11 @@ impl Measured {
 
     pub(crate) fn transfers(&self) -> u64 {
         self.recorded.transfers()
+    }
+
+    /// Questions that were answered, if any were asked.
+    fn reads(&self) -> Option<u64> {
+        self.read.as_ref().map(Course::transfers)
     }
 
     /// Transfers a second that were recorded.

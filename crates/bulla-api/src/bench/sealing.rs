@@ -36,5 +36,5 @@ pub(crate) async fn watch(client: &Client, last: watch::Receiver<Option<u64>>) -
 }
 
 /// How long the last table may take to be sealed.
-const SEALS_IN: Duration = Duration::from_secs(120);
-const LOOK_AGAIN: Duration = Duration::from_millis(10);
+pub(super) const SEALS_IN: Duration = Duration::from_secs(120);
+pub(super) const LOOK_AGAIN: Duration = Duration::from_millis(10);

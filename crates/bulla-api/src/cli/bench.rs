@@ -5,13 +5,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use bulla_client::ClusterView;
-use bulla_ledger::Transfer;
+use bulla_client::{Client, ClusterView};
+use bulla_sealing::Policy;
 use clap::Args;
 use serde_json::{Value, json};
 
 use super::{Exit, Failure, Printer, Servers};
-use crate::bench::{self, Choice, Comeback, Door, Extent, Format, Goods, Ids, Limits, Question, Taken, Wanted};
+use crate::bench::{self, Account, Choice, Comeback, Cost, Door, Extent, Format, Goods, Ids, Limits, Question, Wanted};
 use crate::scratch::{self, Cluster, Purpose, Telling};
 
 /// Measure how many transfers a second are recorded and sealed, and how long each takes
@@ -20,6 +20,8 @@ use crate::scratch::{self, Cluster, Purpose, Telling};
 /// durable, signed by all. Afterwards everything must be where it was handed to, in blocks that verify, or there are no
 /// figures. They are told beside what this machine can do at most, measured just before:
 /// compare ratios, not figures of different machines.
+///
+/// With --url the servers there are measured instead. Its records stay in their ledger for ever, so BULLA_URL is not enough.
 ///
 ///   bulla bench                                          as much as 8 callers get through, 1,000 transfers a request
 ///   bulla bench --goods quantity --batch 8190            much in few requests, as other ledgers are measured
@@ -31,12 +33,9 @@ use crate::scratch::{self, Cluster, Purpose, Telling};
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Bench {
-    /// How many servers to start
+    /// How many servers to start, without --url
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=5))]
     nodes: u8,
-    /// Measure the servers that --url names instead. Its records stay in their ledger for ever
-    #[arg(long)]
-    running: bool,
     /// How long to send, in seconds [default: 10, or until --transfers are sent]
     #[arg(long, value_name = "S", value_parser = clap::value_parser!(u64).range(1..=86_400))]
     seconds: Option<u64>,
@@ -46,13 +45,13 @@ pub(crate) struct Bench {
     /// Transfers in a request
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u16).range(1..=8_190))]
     batch: u16,
-    /// Callers that send at once, each a request at a time
+    /// Callers that send at once: each has a connection, and on it one request in flight
     #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=1_024))]
     callers: u64,
     /// Callers that ask meanwhile who has what, each a question at a time
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=1_024))]
     readers: u64,
-    /// What those ask. Receipts and proofs of servers that are --running need --policy
+    /// What those ask
     #[arg(long, value_enum, default_value_t = Question::Holder, requires = "readers")]
     question: Question,
     /// More callers, who send one transfer at a time meanwhile: how long do they wait beside the others?
@@ -64,7 +63,7 @@ pub(crate) struct Bench {
     /// Of a hundred transfers, how many were sent before. They must be known again, and do not count as recorded
     #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=50))]
     repeats: u64,
-    /// Transfers a second that are sent, whether those before were answered or not; else as many as are answered
+    /// Transfers a second that are due; one that waits for its caller is late, and that counts. Else as many as are answered
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     rate: Option<u64>,
     /// What is moved
@@ -87,19 +86,19 @@ pub(crate) struct Bench {
     format: Format,
     /// Have one server in the same program as the callers, which call it without HTTP: the API for embedding. It leads,
     /// and what the servers take includes what the callers do
-    #[arg(long, conflicts_with_all = ["running", "format", "keep"])]
+    #[arg(long, conflicts_with_all = ["format", "keep"])]
     embedded: bool,
     /// Fail when a server ever takes more memory than so many MiB
-    #[arg(long, value_name = "MIB", conflicts_with = "running")]
+    #[arg(long, value_name = "MIB")]
     memory_max: Option<u64>,
     /// Afterwards stop a server and start it again, then once more with an empty disk: how long until it has everything?
-    #[arg(long, conflicts_with = "running")]
+    #[arg(long)]
     comeback: bool,
     /// Write a page with charts, too: transfers each second, and how long they took
     #[arg(long, value_name = "FILE")]
     page: Option<PathBuf>,
     /// Leave the servers running, to look around, until Ctrl-C
-    #[arg(long, conflicts_with = "running")]
+    #[arg(long)]
     keep: bool,
 }
 
@@ -112,13 +111,8 @@ impl Bench {
             return Err(Failure::could_not("every caller needs an asset of its own: give more --assets"));
         }
         self.make_room_for_page()?;
-        if self.running {
-            let measured =
-                bench::measure(self.wanted(Door::Http(self.format)), || servers.client(), async || Ok(())).await?;
-            let words = measured.words();
-            self.write_page(&bench::page(&measured, &words))?;
-            printer.show(&json!({ "wanted": self.to_json(), "measured": measured.to_json() }), || words);
-            return Ok(Exit::Done);
+        if servers.are_named() {
+            return self.measure_running(servers, printer).await;
         }
         let purpose = Purpose { name: "bench", servers: self.nodes.into(), keep: self.keep };
         scratch::run(purpose, printer, |_| {}, async |cluster, telling| self.measure(cluster, telling).await).await
@@ -152,6 +146,34 @@ impl Bench {
         }
     }
 
+    async fn measure_running(&self, servers: &Servers, printer: &Printer) -> Result<Exit, Failure> {
+        if self.embedded || self.comeback || self.keep || self.memory_max.is_some() {
+            let advice =
+                "--embedded, --comeback, --keep and --memory-max need servers of its own: leave them out, or --url";
+            return Err(Failure::could_not(advice));
+        }
+        let (policy, whose) = match servers.given_policy()? {
+            Some(policy) => (policy, "of the policy"),
+            None => {
+                let claimed = Policy::parse(&servers.client()?.claimed_policy().await?);
+                (claimed.map_err(|error| Failure::caused("the servers tell no policy", &error))?, "that they name")
+            }
+        };
+        let mut options = servers.options(&servers.urls())?;
+        options.policy = Some(policy);
+        let client = || Ok(Client::new(options.clone())?);
+        let size = async || Ok(client()?.cluster().await?.recorded_size);
+        let (measured, [first_leaf, end_leaf]) =
+            bench::measure(self.wanted(Door::Http(self.format)), client, size).await?;
+        bench::check_sealed(first_leaf..end_leaf, &client()?).await?;
+        let leaves = end_leaf - first_leaf;
+        let words = format!("{}all {leaves} new leaves verify, signed by all servers {whose}\n", measured.words());
+        self.write_page(&bench::page(&measured, &words))?;
+        let value = json!({ "wanted": self.to_json(), "measured": measured.to_json(), "leaves_verified": leaves });
+        printer.show(&value, || words);
+        Ok(Exit::Done)
+    }
+
     async fn measure(&self, cluster: &mut Cluster, telling: &Telling) -> Result<Value, Failure> {
         let limits = Limits::measure(cluster.directory())
             .map_err(|error| Failure::caused("cannot measure what this machine can do", &error))?;
@@ -172,56 +194,20 @@ impl Bench {
             None => (Door::Http(self.format), view.leader),
         };
         // Any other server would pass each request on, and runs would differ by who leads.
+        let leader = leader.and_then(|leader| cluster.position(leader)).unwrap_or_default();
         let mut urls = cluster.urls();
-        urls.rotate_left(leader.and_then(|leader| cluster.position(leader)).unwrap_or_default());
-        let client = || cluster.client_of(urls.clone());
-        let taken = || -> Vec<Taken> {
-            let here = embedded.as_ref().map(|_| std::process::id());
-            cluster.pids().chain(here).filter_map(bench::taken).collect()
-        };
-        let (mut before, mut fsyncs_before) = (Vec::new(), 0);
-        let begins = async || {
-            (before, fsyncs_before) = (taken(), fsyncs(cluster).await?);
-            Ok(())
-        };
-        let measured = bench::measure(self.wanted(door), client, begins).await?;
-        let (after, fsyncs) = (taken(), fsyncs(cluster).await? - fsyncs_before);
+        urls.rotate_left(leader);
+        let account = async || Account::of(cluster, self.embedded).await;
+        let (measured, accounts) =
+            bench::measure(self.wanted(door), || cluster.client_of(urls.clone()), account).await?;
 
         let blocks = bench::check_blocks(cluster).await?;
-        let servers = cluster.len() as f64;
-        let each = |taken: fn(&Taken) -> f64| {
-            let sum = |all: &[Taken]| all.iter().map(taken).sum::<f64>();
-            (sum(&after) - sum(&before)) / measured.transfers() as f64 / servers
-        };
-        let cpu_us = each(|taken| taken.cpu.as_micros() as f64);
-        let log_us = each(|taken| taken.log.as_micros() as f64);
-        let blocks_us = each(|taken| taken.blocks.as_micros() as f64);
-        let written = each(|taken| taken.written as f64);
-        let fsyncs = fsyncs as f64 / servers;
-        let for_fsync = measured.transfers() as f64 / fsyncs;
-        let memory = after.iter().map(|one| one.memory).max().unwrap_or_default();
-        let disk = bench::bytes_on_disk(cluster.data(0));
-        let sealed = measured.sealed_per_s();
-        let (syncs, hashes) = (sealed / limits.syncs_per_s, sealed / limits.leaf_hashes_per_s);
-        let (of_disk, round_trips) =
-            (sealed * written * servers / limits.written_bytes_per_s, sealed / limits.round_trips_per_s);
+        let cost = Cost::between(&accounts, leader, &measured);
+        let (beside, machine) = limits.beside(measured.sealed_per_s(), cost.written_bytes);
         let words = format!(
-            "{}all {blocks} blocks verify, and the servers agree\n\
-             each of {servers} servers, on one machine with their callers: {cpu_us:.2} us of processor time a transfer, \
-             {log_us:.2} of them for the log and {blocks_us:.2} to store blocks; {written:.0} bytes written for one of {}, and one \
-             fsync for {for_fsync:.1} of them; {} MiB of memory at most, {} MiB on disk\n\
-             this machine makes {:.0} writes a second durable, and {:.0} leaf hashes on one core: sealed are {syncs:.1} \
-             transfers for each of those, and {hashes:.4} for each of these\n\
-             it writes {:.0} MB a second in a row, of which the servers take {of_disk:.2}; and makes {:.0} round trips a second \
-             over loopback: sealed are {round_trips:.2} transfers for each",
+            "{}all {blocks} blocks verify, and the servers agree\n{}\n{beside}",
             measured.words(),
-            Transfer::LEN,
-            memory >> 20,
-            disk["all"].as_u64().unwrap_or_default() >> 20,
-            limits.syncs_per_s,
-            limits.leaf_hashes_per_s,
-            limits.written_bytes_per_s / 1e6,
-            limits.round_trips_per_s,
+            cost.words()
         );
         telling.say(&words);
         self.write_page(&bench::page(&measured, &words))?;
@@ -235,28 +221,21 @@ impl Bench {
         if let Some(server) = embedded {
             server.end().await;
         }
-        if self.memory_max.is_some_and(|mib_max| memory > mib_max << 20) {
+        if self.memory_max.is_some_and(|mib_max| cost.memory_bytes > mib_max << 20) {
             return Err(Failure::no(format!(
                 "a server took {} MiB of memory, which is more than it may",
-                memory >> 20
+                cost.memory_bytes >> 20
             )));
         }
         Ok(json!({
             "wanted": self.to_json(),
             "measured": measured.to_json(),
+            "servers": cluster.len(),
             "blocks_verified": blocks,
             "comeback": comeback.map(|comeback| comeback.to_json()),
-            "each_server": {
-                "cpu_us_per_transfer": cpu_us, "log_cpu_us_per_transfer": log_us, "blocks_cpu_us_per_transfer": blocks_us,
-                "written_bytes_per_transfer": written, "fsyncs": fsyncs.round(), "transfers_per_fsync": for_fsync,
-                "memory_bytes_max": memory, "disk_bytes": disk,
-            },
-            "machine": {
-                "syncs_per_s": limits.syncs_per_s.round(), "leaf_hashes_per_s": limits.leaf_hashes_per_s.round(),
-                "sealed_per_sync": syncs, "sealed_per_leaf_hash": hashes,
-                "written_bytes_per_s": limits.written_bytes_per_s.round(), "share_of_writing": of_disk,
-                "round_trips_per_s": limits.round_trips_per_s.round(), "sealed_per_round_trip": round_trips,
-            },
+            "each_server": cost.each_to_json(),
+            "processes": cost.processes_to_json(),
+            "machine": machine,
         }))
     }
 
@@ -285,17 +264,6 @@ impl Bench {
         let Some(path) = &self.page else { return Ok(()) };
         act(path).map_err(|error| Failure::caused(format_args!("cannot write {}", path.display()), &error))
     }
-}
-
-/// How often the servers have made something durable, all of them together, as they count it themselves.
-async fn fsyncs(cluster: &Cluster) -> Result<u64, Failure> {
-    let mut all = 0;
-    for url in cluster.urls() {
-        let metrics = cluster.client_of(vec![url])?.metrics().await?;
-        let counts = metrics.lines().filter(|line| line.starts_with("bulla_fsyncs_total{"));
-        all += counts.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum::<u64>();
-    }
-    Ok(all)
 }
 
 #[cfg(test)]

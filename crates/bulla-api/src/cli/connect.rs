@@ -50,6 +50,11 @@ impl Servers {
         if given.is_empty() { vec![SERVER.to_owned()] } else { given }
     }
 
+    /// Whether the command line itself names any.
+    pub(super) fn are_named(&self) -> bool {
+        !self.url.is_empty()
+    }
+
     fn policy_file(&self) -> Option<PathBuf> {
         self.policy.clone().or_else(|| file_in("BULLA_POLICY"))
     }

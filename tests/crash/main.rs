@@ -1,5 +1,6 @@
 //! The promise: whatever was acknowledged is there after a power cut, a failed disk or a full one.
 
+mod every_way;
 mod faults;
 mod power_cut;
 mod run;
@@ -26,6 +27,19 @@ fn a_power_cut_at_any_moment_takes_nothing_that_was_acknowledged() {
     tell(&format!("{} power cuts at {} moments, {} failures", tally.cuts, run.done.len() + 1, tally.failures.len()));
     assert!(tally.failures.is_empty(), "{}", tally.failures[..tally.failures.len().min(100)].join("\n"));
     assert!(only.is_some() || tally.cuts >= POWER_CUTS, "{} power cuts", tally.cuts);
+}
+
+/// `CRASH_WAYS=4096 cargo test -p bulla-tests --test crash whichever -- --nocapture` tries more at each moment.
+#[test]
+fn whichever_sectors_a_power_cut_spares_it_takes_nothing_that_was_acknowledged() {
+    let ways_max = std::env::var("CRASH_WAYS").map_or(WAYS_MAX, |ways| ways.parse().expect("CRASH_WAYS is a number"));
+    let run = Run::new();
+    let tally = every_way::sweep(&run, None, ways_max);
+    tell(&tally.to_string());
+    assert!(tally.failures.is_empty(), "{}", tally.failures.join("\n"));
+    assert!(tally.whole > tally.in_part, "{tally}");
+    let lied_to = every_way::sweep(&run, Some(Lie { act: "vote", path: ".segment" }), 2);
+    assert!(!lied_to.failures.is_empty(), "a vote that is not durable is found out");
 }
 
 /// Each of these disks says that something is durable which is not. A test that cannot tell would not tell a bug either.
@@ -72,3 +86,5 @@ fn what_is_overwritten_is_on_the_disk_before_its_name_goes() {
 
 /// What CI makes at least.
 const POWER_CUTS: usize = 10_000;
+/// At each moment.
+const WAYS_MAX: usize = 32;

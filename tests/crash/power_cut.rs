@@ -24,26 +24,20 @@ pub struct Tally {
 pub fn sweep(run: &Run, rounds: usize, only: Option<u64>) -> Tally {
     let moments = run.done.len() + 1;
     let (cuts, failures) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
-    let of_thread = |thread: usize| {
-        run.each_moment(None, |moment, contents| {
-            if moment % THREADS != thread {
-                return;
+    run.each_moment_in_threads(None, |moment, contents| {
+        for round in 0..rounds {
+            let seed = (round * moments + moment) as u64;
+            if only.is_some_and(|only| only != seed) {
+                continue;
             }
-            for round in 0..rounds {
-                let seed = (round * moments + moment) as u64;
-                if only.is_some_and(|only| only != seed) {
-                    continue;
-                }
-                match cut(run, moment, contents, seed) {
-                    Ok(made) => drop(cuts.fetch_add(made, Ordering::Relaxed)),
-                    Err(what) => {
-                        failures.lock().expect("no panic").push(format!("{}{what}; CRASH_SEED={seed}", run.at(moment)));
-                    }
+            match cut(run, moment, contents, seed) {
+                Ok(made) => drop(cuts.fetch_add(made, Ordering::Relaxed)),
+                Err(what) => {
+                    failures.lock().expect("no panic").push(format!("{}{what}; CRASH_SEED={seed}", run.at(moment)));
                 }
             }
-        });
-    };
-    std::thread::scope(|scope| (0..THREADS).for_each(|thread| drop(scope.spawn(move || of_thread(thread)))));
+        }
+    });
     let mut failures = failures.into_inner().expect("no panic");
     failures.sort();
     Tally { cuts: cuts.into_inner(), failures }
@@ -72,9 +66,7 @@ pub fn find(run: &Run, lie: Lie) -> Option<usize> {
 /// Cuts the power, sometimes twice, and says how often; else what was lost or wrong.
 fn cut(run: &Run, moment: usize, contents: &Contents, seed: u64) -> Result<usize, String> {
     let chance = &mut Chance::new(seed);
-    let last = run.last_act(moment);
-    let may_be = &run.acts[last..][..if run.acts[last].end == moment { 1 } else { 2 }];
-    let may_be: Vec<&Seen> = may_be.iter().map(|act| &act.seen).collect();
+    let may_be = run.may_be(moment);
     let after = |contents: &Contents, chance: &mut Chance| MemoryDisk::new(contents.after_power_cut(chance));
     let (disk, cuts) = match chance.below(4) {
         // The process was killed before, and started again: what it found then, it has acted upon.
@@ -141,16 +133,6 @@ fn go_on(run: &Run, server: &mut Server) -> Result<(), StorageError> {
     server.ledger().verify_all(&mut |_| {}).map(drop)
 }
 
-impl Run {
-    /// What was being done, in words.
-    fn at(&self, moment: usize) -> String {
-        let act = self.acts.get(self.last_act(moment) + 1).map_or("the end", |act| act.name);
-        let path = self.done.get(moment).map_or_else(String::new, |done| done.path.display().to_string());
-        format!("change {moment:4}, in {act:?}, {path}: ")
-    }
-}
-
-const THREADS: usize = 2;
 const CHANGES_OF_A_START: usize = 30;
 const GOES_ON_ONE_IN: usize = 16;
 const ROUNDS_TO_FIND: usize = 10;

@@ -1,5 +1,7 @@
 //! The story as it went on a disk that works: every change of the disk, and what was so after each act.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use bulla_simulation::disk::contents::{Change, Contents};
 use bulla_simulation::disk::{Done, MemoryDisk};
 use bulla_storage::Store;
@@ -51,6 +53,32 @@ impl Run {
         self.acts.partition_point(|act| act.end <= changes) - 1
     }
 
+    /// What may be there after a power cut at that moment: what the last act left, or the one under way.
+    pub fn may_be(&self, moment: usize) -> Vec<&Seen> {
+        let acts = &self.acts[self.last_act(moment)..];
+        acts.iter().take(if acts[0].end == moment { 1 } else { 2 }).map(|act| &act.seen).collect()
+    }
+
+    /// What was being done, in words.
+    pub fn at(&self, moment: usize) -> String {
+        let act = self.acts.get(self.last_act(moment) + 1).map_or("the end", |act| act.name);
+        let path = self.done.get(moment).map_or_else(String::new, |done| done.path.display().to_string());
+        format!("change {moment:4}, in {act:?}, {path}: ")
+    }
+
+    /// As [`Run::each_moment`], each on whichever thread comes to it first.
+    pub fn each_moment_in_threads(&self, lie: Option<Lie>, take: impl Fn(usize, &Contents) + Sync) {
+        let untaken = AtomicUsize::new(0);
+        let of_thread = || {
+            self.each_moment(lie, |moment, contents| {
+                if untaken.fetch_max(moment + 1, Ordering::Relaxed) <= moment {
+                    take(moment, contents);
+                }
+            });
+        };
+        std::thread::scope(|scope| (0..THREADS).for_each(|_| drop(scope.spawn(of_thread))));
+    }
+
     /// Hands on what is on the disk after each number of changes, from none to all.
     pub fn each_moment(&self, lie: Option<Lie>, mut take: impl FnMut(usize, &Contents)) {
         let mut contents = Contents::default();
@@ -71,3 +99,5 @@ impl Lie {
         is_sync && act == self.act && done.path.to_string_lossy().ends_with(self.path)
     }
 }
+
+const THREADS: usize = 2;

@@ -135,7 +135,7 @@ impl Contents {
     /// are read as if they were there.
     pub fn fail_to_sync(&mut self, file: FileNumber, chance: &mut Chance) {
         let file = &mut self.files[file];
-        file.durable = file.torn(Luck::any(chance), chance);
+        file.durable = file.torn(&mut Luck::any(chance).shares(chance));
         file.unsynced.clear();
     }
 
@@ -149,19 +149,40 @@ impl Contents {
 
     /// What is there when the power is back.
     pub fn after_power_cut(&self, chance: &mut Chance) -> Self {
-        let luck = Luck::any(chance);
+        let names = self.names_spared(&mut Luck::any(chance).shares(chance));
+        self.with_bytes_spared(names, &mut Luck::any(chance).shares(chance))
+    }
+
+    /// All that a power cut decides on: for each name, sector and length that is not durable, how many changes it has had.
+    pub fn undecided(&self) -> Vec<usize> {
+        let mut undecided = Vec::new();
+        self.after_power_cut_sparing(&mut |changes| {
+            undecided.push(changes);
+            changes
+        });
+        undecided
+    }
+
+    /// What is there after the power cut that spares, of each of [`Contents::undecided`] in turn, as many changes as it is told.
+    pub fn after_power_cut_sparing(&self, share: &mut impl FnMut(usize) -> usize) -> Self {
+        self.with_bytes_spared(self.names_spared(share), share)
+    }
+
+    fn names_spared(&self, share: &mut impl FnMut(usize) -> usize) -> Names {
         let mut names = self.durable_names.clone();
         let mut stale = BTreeSet::new();
         for naming in &self.unsynced_names {
             let directories = naming.directories();
-            match directories.is_disjoint(&stale) && luck.spares(chance) {
+            match share(1) == 1 && directories.is_disjoint(&stale) {
                 true => naming.apply(&mut names),
                 false => stale.extend(directories),
             }
         }
-        let names = without_orphans(&names);
-        let luck = Luck::any(chance);
-        let files = self.files.iter().map(|file| File::new(file.torn(luck, chance))).collect();
+        without_orphans(&names)
+    }
+
+    fn with_bytes_spared(&self, names: Names, share: &mut impl FnMut(usize) -> usize) -> Self {
+        let files = self.files.iter().map(|file| File::new(file.torn(share))).collect();
         Self { files, names: names.clone(), durable_names: names, unsynced_names: Vec::new() }
     }
 
@@ -251,7 +272,7 @@ impl File {
     }
 
     /// What is on the disk when only some of what was not synced has come there.
-    fn torn(&self, luck: Luck, chance: &mut Chance) -> Arc<Vec<u8>> {
+    fn torn(&self, share: &mut impl FnMut(usize) -> usize) -> Arc<Vec<u8>> {
         if self.unsynced.is_empty() {
             return self.durable.clone();
         }
@@ -261,9 +282,9 @@ impl File {
             *changes.entry(sector).or_default() += 1;
         }
         for count in changes.values_mut() {
-            *count = luck.share(*count, chance);
+            *count = share(*count);
         }
-        let lengths = luck.share(self.unsynced.iter().filter(|edit| matches!(edit, Edit::SetLen(_))).count(), chance);
+        let lengths = share(self.unsynced.iter().filter(|edit| matches!(edit, Edit::SetLen(_))).count());
         let (mut bytes, mut length, mut lengths_seen) = (self.durable.to_vec(), self.durable.len() as u64, 0);
         for edit in &self.unsynced {
             if let Edit::SetLen(to) = edit {
@@ -333,13 +354,9 @@ impl Luck {
         [Self::Nothing, Self::Everything, Self::Some, Self::Some][chance.below(4)]
     }
 
-    fn spares(self, chance: &mut Chance) -> bool {
-        self.share(1, chance) == 1
-    }
-
-    /// How many of the first `count` changes are spared.
-    fn share(self, count: usize, chance: &mut Chance) -> usize {
-        match self {
+    /// Says of so many changes how many are spared: the first ones.
+    fn shares(self, chance: &mut Chance) -> impl FnMut(usize) -> usize {
+        move |count| match self {
             Self::Nothing => 0,
             Self::Everything => count,
             Self::Some => chance.below(count + 1),

@@ -1,5 +1,7 @@
 //! The promise: a bit that flipped in a file of the data directory is noticed, or changes nothing, and we know why.
 
+mod astray;
+
 use bulla_tests::sweep::{Original, State, Tally, every_bit, sample, sweep};
 
 /// A fair share of the bits of every file; `cargo run --release -p bulla-tests --bin sweep -- --full` tries them all.

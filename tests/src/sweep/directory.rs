@@ -46,7 +46,10 @@ pub fn make(dir: &Path, state: State) -> Identity {
     go_on(&store);
     // What a process that is killed leaves behind is what the operating system has of its files at that moment.
     match state {
-        State::Stopped => drop(store),
+        State::Stopped => {
+            store.raft_log().note_end().expect("the log takes it");
+            drop(store);
+        }
         State::Killed => {
             copy(made.path(), dir);
             drop(store);

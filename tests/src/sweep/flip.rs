@@ -94,13 +94,20 @@ impl<'a> Bench<'a> {
     /// When the directory cannot be written, or the bits are of several files.
     pub fn try_flips(&self, flips: &[Flip]) -> Outcome {
         let file = flips[0].file;
-        let (path, bytes) = &self.original.files[file as usize];
-        let mut flipped = bytes.clone();
+        let mut flipped = self.original.files[file as usize].1.clone();
         for flip in flips {
             assert_eq!(flip.file, file, "one file at a time");
             flipped[flip.at as usize] ^= 1 << flip.bit;
         }
-        fs::write(self.home.path().join(path), flipped).expect("it can be written");
+        self.try_bytes(file, &flipped)
+    }
+
+    /// Gives one file other bytes, looks, and puts everything back.
+    ///
+    /// # Panics
+    /// When the directory cannot be written.
+    pub fn try_bytes(&self, file: u32, bytes: &[u8]) -> Outcome {
+        fs::write(self.home.path().join(&self.original.files[file as usize].0), bytes).expect("it can be written");
         let read = catch_unwind(AssertUnwindSafe(|| read_all(self.home.path(), &self.original.identity)));
         self.restore();
         match read {

@@ -46,8 +46,8 @@ pub(crate) struct Extent {
     /// Of a hundred transfers, how many are to be refused, and how many were sent before.
     pub(crate) rejections: u64,
     pub(crate) repeats: u64,
-    /// When the measurement began, POSIX seconds: tells it from others of the same ledger.
-    pub(crate) run: u32,
+    /// When the measurement began, POSIX milliseconds: tells it from others of the same ledger.
+    pub(crate) run: u64,
 }
 
 impl Extent {
@@ -98,8 +98,7 @@ impl Extent {
     /// Ids are in order of time, as clients are advised to make them: they begin with milliseconds, as UUIDv7 does
     /// (RFC 9562).
     fn id(self, kind: u64, number: u64) -> Uuid {
-        let milliseconds = u64::from(self.run) * 1_000;
-        Uuid::from_u64_pair(milliseconds << 16 | kind, number)
+        Uuid::from_u64_pair(self.run << 16 | kind, number)
     }
 }
 

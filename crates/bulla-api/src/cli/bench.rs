@@ -133,7 +133,7 @@ impl Bench {
                 callers,
                 rejections,
                 repeats,
-                run: since_1970.as_secs() as u32,
+                run: since_1970.as_millis() as u64,
             },
             door,
             batch: self.batch.into(),

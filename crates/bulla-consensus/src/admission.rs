@@ -138,8 +138,7 @@ fn signed_height(sealing: &SealingStatus, config: &ConfigLeaf, name: &str) -> Op
         signatures.any(|attestation| attestation.node_name == name)
     });
     // What is sealed was signed by everybody, unless it is older than the configuration: then perhaps by others.
-    let belongs = config.nodes.iter().any(|node| node.name == name);
-    let sealed = sealing.sealed_height.filter(|height| belongs && *height >= config.first_height);
+    let sealed = sealing.sealed_height.filter(|height| config.has_node(name) && *height >= config.first_height);
     signed.map(|table| table.height).max().or(sealed)
 }
 

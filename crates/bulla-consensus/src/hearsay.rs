@@ -82,10 +82,9 @@ impl Hearsay<'_> {
     /// Whether the others have removed this server, which does not know of it.
     pub(crate) async fn is_removed(&self) -> bool {
         let name = &self.store.identity().node_name;
-        let belongs = |config: &ConfigLeaf| config.nodes.iter().any(|node| node.name == *name);
         let answers = self.ask().await;
         let news = self.news(&answers).ok().flatten().and_then(|news| news.last());
-        belongs(&self.store.ledger().configuration()) && news.is_some_and(|config| !belongs(config))
+        self.store.ledger().configuration().has_node(name) && news.is_some_and(|config| !config.has_node(name))
     }
 
     async fn ask(&self) -> Answers<'_> {
@@ -107,10 +106,9 @@ impl Hearsay<'_> {
         let seq = |configs: &&Vec<ConfigLeaf>| configs.last().map_or(0, |config| config.config_seq);
         let told = answers.iter().filter_map(|(_, answer)| answer.as_ref());
         let Some(newest) = told.max_by_key(seq).filter(|configs| seq(configs) > known) else { return Ok(None) };
-        let nodes = &newest.last().expect("it is newer than another one").nodes;
-        let belongs = |name: &str| nodes.iter().any(|node| node.name == name);
-        let say_so = answers.iter().filter(|(name, answer)| answer.as_ref() == Some(newest) && belongs(name)).count();
-        match 2 * say_so > nodes.len() {
+        let config = newest.last().expect("it is newer than another one");
+        let say_so = answers.iter().filter(|(name, answer)| answer.as_ref() == Some(newest) && config.has_node(name));
+        match 2 * say_so.count() > config.nodes.len() {
             true => Ok(Some(newest)),
             false => Err("more servers to say who belongs to the ledger now".into()),
         }

@@ -243,8 +243,7 @@ impl Introduction<'_> {
     }
 
     fn belongs(&self) -> bool {
-        let name = &self.store.identity().node_name;
-        self.store.ledger().configuration().nodes.iter().any(|node| node.name == *name)
+        self.store.ledger().configuration().has_node(&self.store.identity().node_name)
     }
 
     fn name_of(&self, node_id: NodeId) -> &str {

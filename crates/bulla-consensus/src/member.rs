@@ -13,8 +13,7 @@ use std::sync::{Arc, Mutex, RwLock, Weak};
 use std::time::Duration;
 
 use bulla_ledger::RecordId;
-use bulla_sealing::ConfigLeaf;
-use bulla_storage::{Answer, Batch, Quarantine, QuarantineReason, Store};
+use bulla_storage::{Answer, Batch, Belonging, Quarantine, QuarantineReason, Store};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::sync::{broadcast, watch};
@@ -268,14 +267,12 @@ impl Member {
         }
     }
 
-    /// Whether this member knows that it belongs to the ledger no more: from its own log, or from the others.
-    pub fn is_removed(&self) -> bool {
-        let (ledger, name) = (self.0.store.ledger(), &self.0.store.identity().node_name);
-        let belongs = |config: &ConfigLeaf| config.nodes.iter().any(|node| node.name == *name);
-        let known = ledger.configuration();
-        match belongs(&known) {
-            true => *self.0.removed_after.read().expect(NO_PANIC) == Some(known.config_seq),
-            false => ledger.configurations().iter().any(|earlier| earlier.origin == known.origin && belongs(earlier)),
+    /// What this member is to the ledger: by its own log, or by what the others have said since.
+    pub fn belonging(&self) -> Belonging {
+        let removed_after = *self.0.removed_after.read().expect(NO_PANIC);
+        match self.0.store.ledger().belonging(&self.0.store.identity().node_name) {
+            Belonging::Signs { config_seq } if removed_after == Some(config_seq) => Belonging::Removed,
+            by_its_log => by_its_log,
         }
     }
 

@@ -106,9 +106,8 @@ pub(crate) struct WantedServers {
 
 /// The servers that belong to the ledger, by the ids that the configuration gives them.
 pub(crate) fn voters(settings: &Settings, store: &Store) -> Vec<(NodeId, String)> {
-    let nodes = store.ledger().configuration().nodes;
-    let belongs = |(_, name): &&(NodeId, String)| nodes.iter().any(|node| node.name == *name);
-    settings.servers.iter().filter(belongs).cloned().collect()
+    let config = store.ledger().configuration();
+    settings.servers.iter().filter(|(_, name)| config.has_node(name)).cloned().collect()
 }
 
 impl Consensus {

@@ -12,8 +12,8 @@ use bulla_ledger::{Asset, AssetId, PartyId, Record, RecordId};
 use bulla_sealing::{Policy, SignedNote};
 use bulla_storage::identity as identity_files;
 use bulla_storage::{
-    Annex, Answer, Batch, BlockView, Entry, Identity, Incident, Item, Ledger, ReceiptAnswer, StorageError, Store,
-    TableView, has_to_hear_who_belongs, policy_of,
+    Annex, Answer, Batch, Belonging, BlockView, Entry, Identity, Incident, Item, Ledger, ReceiptAnswer, StorageError,
+    Store, TableView, has_to_hear_who_belongs, policy_of,
 };
 use tokio::sync::broadcast;
 use uuid::Uuid;
@@ -209,15 +209,9 @@ impl Node {
         self.0.member.catch_up(limit).await
     }
 
-    /// Whether this node knows that it was removed from the ledger. Its copy gets no newer then, and nothing is erased in it.
-    pub fn is_removed(&self) -> bool {
-        self.0.member.is_removed()
-    }
-
-    /// Whether this node's copy of the ledger names it among the servers that sign. A learner's does not, and nobody tells a
-    /// learner when it is sent away: its copy may be of any age.
-    pub fn signs(&self) -> bool {
-        self.ledger().configuration().nodes.iter().any(|node| node.name == self.identity().node_name)
+    /// What this node is to the ledger, as far as it knows. Only the copy of one that signs is fit to be read.
+    pub fn belonging(&self) -> Belonging {
+        self.0.member.belonging()
     }
 
     /// Waits until a leader is known, at most `limit`; whether one is.

@@ -75,6 +75,11 @@ impl ConfigLeaf {
         Ok(config)
     }
 
+    /// Whether a server of this name is among those that sign.
+    pub fn has_node(&self, name: &str) -> bool {
+        self.nodes.iter().any(|node| node.name == name)
+    }
+
     /// The leaf.
     ///
     /// # Panics

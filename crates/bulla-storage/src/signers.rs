@@ -6,12 +6,40 @@ use bulla_sealing::{
 };
 
 use crate::chain::Charter;
+use crate::ledger::Ledger;
 use crate::seal::same_tree;
+
+/// What a server is to a ledger.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Belonging {
+    /// It signs.
+    Signs {
+        /// The number of the configuration in force.
+        config_seq: u64,
+    },
+    /// It has never signed under this origin: a learner, or one that is not even that. Nobody tells a learner when it is sent
+    /// away, so its copy may be of any age.
+    NotAdded,
+    /// It signs no more. Its copy gets no newer, and nothing is erased in it.
+    Removed,
+}
+
+impl Ledger {
+    /// What the server of this name is to the ledger, as far as this copy says.
+    pub fn belonging(&self, name: &str) -> Belonging {
+        let charter = self.charter();
+        match (charter.asks(name), charter.known(name)) {
+            (true, _) => Belonging::Signs { config_seq: charter.config.config_seq },
+            (false, Some(_)) => Belonging::Removed,
+            (false, None) => Belonging::NotAdded,
+        }
+    }
+}
 
 impl Charter {
     /// Whether a server of this name is to sign now.
     pub(crate) fn asks(&self, name: &str) -> bool {
-        self.config.nodes.iter().any(|node| node.name == name)
+        self.config.has_node(name)
     }
 
     /// The first of these servers that has the name of another one, which belongs to the ledger or did.

@@ -5,6 +5,7 @@ use axum::http::{HeaderMap, Method};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::MethodRouter;
+use bulla_node::Belonging;
 
 use super::app::App;
 use super::catch_up::CATCH_UP;
@@ -24,12 +25,11 @@ pub(super) fn ask(handlers: MethodRouter<App>, route: &Route, app: &App) -> Meth
 
 async fn new_enough(State(app): State<App>, request: Request, next: Next) -> Result<Response, ApiError> {
     if [Method::GET, Method::HEAD].contains(request.method()) {
-        // Its copy never gets newer: it would go on telling payloads that were erased since.
-        if app.node.is_removed() {
-            return Err(Cause::Removed.into());
-        }
-        if !app.node.signs() {
-            return Err(Cause::NotAdded.into());
+        // The copy of another one may never get newer: it would go on telling payloads that were erased since.
+        match app.node.belonging() {
+            Belonging::Signs { .. } => {}
+            Belonging::NotAdded => return Err(Cause::NotAdded.into()),
+            Belonging::Removed => return Err(Cause::Removed.into()),
         }
         if is_linearizable(request.headers())? && !app.node.catch_up(CATCH_UP).await {
             return Err(Cause::NotReady.into());

@@ -6,7 +6,7 @@ use bulla_client::{
     ClusterView, HealthView, Leader, MemberView, OtherRootView, OtherServerView, Problem, ProgressView, QuarantineView,
     Role, Time, UnsealedView,
 };
-use bulla_node::{Member, MemberStatus, Node, QuarantineStatus};
+use bulla_node::{Belonging, Member, MemberStatus, Node, QuarantineStatus};
 
 use crate::administered::record_act;
 use crate::http::app::App;
@@ -58,12 +58,14 @@ pub(crate) async fn live() -> &'static str {
 ))]
 pub(crate) async fn ready(State(app): State<App>) -> Result<&'static str, ApiError> {
     // Anybody may ask, as often as they like.
-    match app.node.quarantine() {
-        Some(QuarantineStatus { reason, waits_for, .. }) => Err(Cause::Quarantined { reason, waits_for }.into()),
-        None if app.node.is_removed() => Err(Cause::Removed.into()),
-        None if app.node.leader().await.is_none() => Err(Cause::NotReady.into()),
-        None if !app.node.signs() => Err(Cause::NotAdded.into()),
-        None => Ok("ready\n"),
+    if let Some(QuarantineStatus { reason, waits_for, .. }) = app.node.quarantine() {
+        return Err(Cause::Quarantined { reason, waits_for }.into());
+    }
+    match app.node.belonging() {
+        Belonging::Removed => Err(Cause::Removed.into()),
+        _ if app.node.leader().await.is_none() => Err(Cause::NotReady.into()),
+        Belonging::NotAdded => Err(Cause::NotAdded.into()),
+        Belonging::Signs { .. } => Ok("ready\n"),
     }
 }
 

@@ -129,6 +129,8 @@ impl Consensus {
     /// The same as the leader.
     pub(crate) async fn change_member_here(&self, change: MemberChange) -> Result<MemberStep, MembershipError> {
         match change {
+            // It took itself out while it led. Nobody tells it of the next leader, so Raft goes on naming it.
+            MemberChange::Add(_) | MemberChange::Learn(_) if self.engine.has_left() => Err(MembershipError::NoLeader),
             MemberChange::Add(node_id) => self.add(node_id).await,
             MemberChange::Remove(node_id) => self.remove(node_id).await,
             MemberChange::Learn(node_id) => self.learn(node_id).await,
@@ -137,7 +139,7 @@ impl Consensus {
 
     async fn add(&self, node_id: NodeId) -> Result<MemberStep, MembershipError> {
         let engine = &self.engine;
-        if self.signs(node_id)? {
+        if self.signs(node_id) {
             return Ok(if engine.votes(node_id) { MemberStep::Done } else { MemberStep::UnderWay { lag_entries: 0 } });
         }
         let Some(learner) = self.follow(node_id).await? else { return Ok(self.under_way(node_id)) };
@@ -147,19 +149,14 @@ impl Consensus {
     }
 
     async fn learn(&self, node_id: NodeId) -> Result<MemberStep, MembershipError> {
-        if self.signs(node_id)? {
+        if self.signs(node_id) {
             return Err(MembershipError::Refused(format!("{} belongs to the ledger already", self.named(node_id)?)));
         }
         Ok(if self.follow(node_id).await?.is_some() { MemberStep::Done } else { self.under_way(node_id) })
     }
 
-    /// Whether a server belongs to the ledger, where this one can know that.
-    fn signs(&self, node_id: NodeId) -> Result<bool, MembershipError> {
-        if self.engine.has_left() {
-            // It took itself out while it led. Nobody tells it of the next leader, so Raft goes on naming it.
-            return Err(MembershipError::NoLeader);
-        }
-        Ok(self.engine.voters().iter().any(|(voter, _)| *voter == node_id))
+    fn signs(&self, node_id: NodeId) -> bool {
+        self.engine.voters().iter().any(|(voter, _)| *voter == node_id)
     }
 
     /// Has a server follow as a learner; its name and key, once it has every block.

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::consensus::Consensus;
 use crate::local::LocalNetwork;
-use crate::trio::{MINUTE, enroll, start_all};
+use crate::trio::{MINUTE, enroll, settled, start_all};
 
 /// Records so many at once, from a number on, and waits until the table is closed; how long after their answers that is.
 async fn closes_after(node: &Consensus, first: u128, records: u64) -> Duration {
@@ -25,7 +25,9 @@ async fn a_table_closes_in_the_moment_in_which_it_is_old() {
     let node = &servers[leader as usize - 1].node;
     let age_ms = node.engine.settings.table_age_ms_max;
     for number in 1..=8 {
-        sleep(Duration::from_millis(1_003)).await;
+        settled(node).await;
+        // So that tables begin at different times between two looks of the proposer.
+        sleep(Duration::from_millis(3 * number as u64)).await;
         let after_ms = closes_after(node, number, 1).await.as_millis() as u64;
         assert!(after_ms.abs_diff(age_ms) <= 3, "{after_ms} ms");
     }
@@ -38,9 +40,9 @@ async fn a_table_with_enough_records_closes_at_once_unless_another_one_waits_to_
     let node = &servers[leader as usize - 1].node;
     let enough = node.engine.settings.table_records_enough;
     let half_its_age = Duration::from_millis(node.engine.settings.table_age_ms_max / 2);
-    sleep(Duration::from_secs(1)).await;
+    settled(node).await;
     assert!(closes_after(node, 1_000, enough - 1).await > half_its_age);
-    sleep(Duration::from_secs(1)).await;
+    settled(node).await;
 
     network.set_cut(leader % 3 + 1, true);
     assert!(closes_after(node, 2_000, enough).await < half_its_age);

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::event::Event;
 use crate::local::LocalNetwork;
-use crate::trio::{MINUTE, enroll, start_all};
+use crate::trio::{MINUTE, enroll, settled, start_all};
 
 #[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_hangs_has_another_server_lead_and_recording_goes_on() {
@@ -34,8 +34,7 @@ async fn a_leader_that_nobody_hears_tells_of_the_entries_that_wait() {
     let network = LocalNetwork::default();
     let (servers, leader) = start_all(&network, 4_000).await;
     let node = &servers[leader as usize - 1].node;
-    sleep(Duration::from_secs(1)).await;
-    assert_eq!(node.engine.log_load().unapplied_entries, 0);
+    settled(node).await;
     network.set_cut(leader, true);
     enroll(node, 1).await.unwrap_err();
     assert_eq!(node.engine.log_load().unapplied_entries, 2, "the request, and the Close of its table");

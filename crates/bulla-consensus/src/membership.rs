@@ -359,18 +359,18 @@ impl Engine {
 mod tests {
     use super::*;
     use crate::local::LocalNetwork;
-    use crate::trio::start_all;
+    use crate::trio::{settled, start_all, until};
 
     /// So it goes when the leader is lost in a removal, and the server that is removed wins the election.
     #[tokio::test(start_paused = true)]
     async fn a_leader_that_took_itself_out_sends_on_whoever_wants_it_back() {
         let (servers, leader) = start_all(&LocalNetwork::default(), 400).await;
         let (left, other) = (&servers[leader as usize - 1].node, &servers[leader as usize % 3].node);
-        sleep(Duration::from_secs(1)).await;
+        settled(left).await;
         let mut stay = left.engine.store.ledger().configuration().nodes;
         stay.remove(leader as usize - 1);
         left.change_servers(stay).await.unwrap();
-        sleep(Duration::from_secs(5)).await;
+        until("another one leads", || other.engine.leader().is_some_and(|next| next != leader)).await;
         assert!(left.engine.has_left() && left.engine.leader() == Some(leader));
 
         assert_eq!(left.change_member(MemberChange::Add(leader)).await, Err(MembershipError::NoLeader));

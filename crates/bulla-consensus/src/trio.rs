@@ -8,6 +8,7 @@ use bulla_ledger::{PartyId, RecordId, Transfer};
 use bulla_sealing::{ConfigLeaf, ConfigNode, SigningKey};
 use bulla_storage::{Answer, Batch, Identity, Item, Store, StoreOptions, identity};
 use tempfile::TempDir;
+use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use crate::blocks_suite::settings;
@@ -70,6 +71,27 @@ pub(crate) async fn enroll(node: &Consensus, number: u128) -> Result<Vec<Answer>
     let id = Uuid::from_u128(number);
     let transfer = Transfer::enroll(RecordId(id), PartyId(id));
     node.submit(Batch { atomic: false, items: vec![Item { transfer, payload: None }] }).await
+}
+
+/// Waits until something is so, a minute at most.
+pub(crate) async fn until(what: &str, is_so: impl Fn() -> bool) {
+    let wait = async {
+        while !is_so() {
+            sleep(Duration::from_millis(1)).await;
+        }
+    };
+    timeout(MINUTE, wait).await.expect(what);
+}
+
+/// Waits until a server has applied all of its log, and all that it has recorded is sealed.
+pub(crate) async fn settled(node: &Consensus) {
+    until("it comes to rest", || {
+        let (open, sealed_height) =
+            (node.engine.store.ledger().open_table(), node.engine.progress.borrow().sealed_height);
+        let is_sealed = open.records == 0 && sealed_height.is_some_and(|height| height + 1 == open.height);
+        is_sealed && node.engine.log_load().unapplied_entries == 0
+    })
+    .await;
 }
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use crate::{Act, Digest, Document, Kind, Moves, Problem, Quantity, Stage, Time};
+use crate::{Act, ClientError, Digest, Document, Kind, Moves, Problem, Quantity, Stage, Time};
 
 /// A piece of a list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -35,6 +35,25 @@ impl PageQuery {
     pub const LIMIT_MAX: usize = 1_000;
     /// Items of a page unless asked otherwise.
     pub const LIMIT_DEFAULT: usize = 100;
+
+    /// Hands `each` every item of a list, which it asks for in the largest pages there are.
+    ///
+    /// # Errors
+    /// The first of `ask` or `each`.
+    pub async fn walk<T, E: From<ClientError>>(
+        ask: impl AsyncFn(&PageQuery) -> Result<Page<T>, ClientError>,
+        mut each: impl FnMut(T) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut page = PageQuery { after: None, limit: Some(PageQuery::LIMIT_MAX) };
+        loop {
+            let Page { items, next } = ask(&page).await?;
+            items.into_iter().try_for_each(&mut each)?;
+            page.after = next;
+            if page.after.is_none() {
+                return Ok(());
+            }
+        }
+    }
 }
 
 /// Whether to send the payload along.

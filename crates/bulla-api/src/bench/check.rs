@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::path::Path;
 
-use bulla_client::{AuditError, Client, Named, PageQuery, Replay, SealedTiles, TILE_WIDTH};
+use bulla_client::{AssetView, AuditError, Client, HoldingView, Named, PageQuery, Replay, SealedTiles, TILE_WIDTH};
 use bulla_node::{BlockFiles, read_ahead};
 use bulla_sealing::{Checkpoint, Policy};
 use tokio::time::{sleep, timeout};
@@ -87,28 +87,20 @@ pub(crate) async fn sealed(leaves: Range<u64>, client: &Client) -> Result<(), Fa
 }
 
 async fn holders(extent: Extent, shares: &[Share], client: &Client) -> Result<(), Failure> {
-    let (mut page, mut seen) = (PageQuery { limit: Some(PageQuery::LIMIT_MAX), after: None }, 0);
-    loop {
-        let found = client.assets(&page).await?;
-        for view in &found.items {
-            let (_, asset) = view.asset_id.as_u64_pair();
-            // A ledger that ran before has others.
-            if view.asset_id == extent.asset(asset).0 {
-                let expected = shares.iter().find_map(|share| share.holder(asset)).map(|holder| holder.0);
-                if view.holder != expected {
-                    return Err(wrong(format!(
-                        "asset {} is with {:?}, not with {expected:?}",
-                        view.asset_id, view.holder
-                    )));
-                }
-                seen += 1;
+    let mut seen = 0;
+    let check = |view: AssetView| {
+        let (_, asset) = view.asset_id.as_u64_pair();
+        // A ledger that ran before has others.
+        if view.asset_id == extent.asset(asset).0 {
+            let expected = shares.iter().find_map(|share| share.holder(asset)).map(|holder| holder.0);
+            if view.holder != expected {
+                return Err(wrong(format!("asset {} is with {:?}, not with {expected:?}", view.asset_id, view.holder)));
             }
+            seen += 1;
         }
-        page.after = found.next;
-        if page.after.is_none() {
-            break;
-        }
-    }
+        Ok(())
+    };
+    PageQuery::walk(async |page| client.assets(page).await, check).await?;
     match seen == extent.assets {
         true => Ok(()),
         false => Err(wrong(format!("there are {seen} assets, not {}", extent.assets))),
@@ -117,24 +109,18 @@ async fn holders(extent: Extent, shares: &[Share], client: &Client) -> Result<()
 
 async fn balances(extent: Extent, shares: &[Share], client: &Client) -> Result<(), Failure> {
     let (asset, mut seen) = (Named::Id(extent.asset(0).0), 0);
-    let mut page = PageQuery { limit: Some(PageQuery::LIMIT_MAX), after: None };
-    loop {
-        let found = client.positions(&asset, &page).await?;
-        for position in &found.items {
-            let (_, party) = position.party_id.as_u64_pair();
-            let got: i64 = shares.iter().map(|share| share.balance(party)).sum();
-            let expected = ISSUED.checked_add_signed(got.into());
-            let has = position.available.as_ref().and_then(|available| available.units(0).ok());
-            if has != expected {
-                return Err(wrong(format!("party {} has {has:?}, not {expected:?}", position.party_id)));
-            }
-            seen += 1;
+    let check = |position: HoldingView| {
+        let (_, party) = position.party_id.as_u64_pair();
+        let got: i64 = shares.iter().map(|share| share.balance(party)).sum();
+        let expected = ISSUED.checked_add_signed(got.into());
+        let has = position.available.as_ref().and_then(|available| available.units(0).ok());
+        if has != expected {
+            return Err(wrong(format!("party {} has {has:?}, not {expected:?}", position.party_id)));
         }
-        page.after = found.next;
-        if page.after.is_none() {
-            break;
-        }
-    }
+        seen += 1;
+        Ok(())
+    };
+    PageQuery::walk(async |page| client.positions(&asset, page).await, check).await?;
     match seen == extent.parties {
         true => Ok(()),
         false => Err(wrong(format!("{seen} parties have something, not {}", extent.parties))),

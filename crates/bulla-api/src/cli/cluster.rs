@@ -107,15 +107,12 @@ impl ClusterCommand {
                 });
             }
             ClusterCommand::Incidents { open } => {
-                let (mut incidents, mut page) = (Vec::new(), PageQuery::default());
-                loop {
-                    let found = client.incidents(&page).await?;
-                    incidents.extend(found.items.into_iter().filter(|incident| incident.open || !open));
-                    page.after = found.next;
-                    if page.after.is_none() {
-                        break;
-                    }
-                }
+                let mut incidents = Vec::new();
+                let keep = |incident: IncidentView| {
+                    incidents.extend((incident.open || !open).then_some(incident));
+                    Ok::<_, Failure>(())
+                };
+                PageQuery::walk(async |page| client.incidents(page).await, keep).await?;
                 printer.show(&incidents, || incident_words(&incidents));
             }
         }

@@ -18,9 +18,6 @@ pub(crate) struct Account {
     callers: Option<Taken>,
     /// Of all servers together, as they count them themselves.
     fsyncs: u64,
-    /// What the first server has on its disk, and for how many leaves.
-    disk: [u64; 4],
-    leaves: u64,
 }
 
 impl Account {
@@ -35,14 +32,7 @@ impl Account {
             let counts = metrics.lines().filter(|line| line.starts_with("bulla_fsyncs_total{"));
             fsyncs += counts.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum::<u64>();
         }
-        let leaves = cluster.client_at(0)?.cluster().await?.recorded_size;
-        Ok(Account {
-            servers,
-            callers: (!embedded).then_some(here),
-            fsyncs,
-            disk: bytes_on_disk(cluster.data(0)),
-            leaves,
-        })
+        Ok(Account { servers, callers: (!embedded).then_some(here), fsyncs })
     }
 }
 
@@ -74,7 +64,13 @@ struct Threads {
 
 impl Cost {
     /// Of a run in which the server at the place `leader` was called.
-    pub(crate) fn between([before, after]: &[Account; 2], leader: usize, measured: &Measured) -> Cost {
+    pub(crate) async fn of(
+        cluster: &Cluster,
+        [before, after]: &[Account; 2],
+        leader: usize,
+        measured: &Measured,
+    ) -> Result<Cost, Failure> {
+        let leaves = cluster.client_at(0)?.cluster().await?.recorded_size;
         let transfers = measured.transfers() as f64;
         let us = |before: Duration, after: Duration| after.saturating_sub(before).as_micros() as f64 / transfers;
         let both = || before.servers.iter().zip(&after.servers);
@@ -85,16 +81,16 @@ impl Cost {
         };
         let mut servers: Vec<Threads> = both().map(threads).collect();
         servers.swap(0, leader);
-        Cost {
+        Ok(Cost {
             callers_us: before.callers.zip(after.callers).map(|(before, after)| us(before.cpu, after.cpu)),
             reads_per_core_s: measured.reads().map(|reads| 1e6 * reads as f64 / (servers[0].all * transfers)),
             written_bytes: both().map(|(before, after)| after.written - before.written).sum::<u64>() as f64 / transfers,
             fsyncs: (after.fsyncs - before.fsyncs) as f64 / servers.len() as f64,
             transfers,
             memory_bytes: after.servers.iter().map(|server| server.memory).max().unwrap_or_default(),
-            disk_bytes: after.disk.map(|bytes| bytes as f64 / after.leaves as f64),
+            disk_bytes: bytes_on_disk(cluster.data(0)).map(|bytes| bytes as f64 / leaves as f64),
             servers,
-        }
+        })
     }
 
     /// As people read it.

@@ -201,8 +201,8 @@ impl Bench {
         let (measured, accounts) =
             bench::measure(self.wanted(door), || cluster.client_of(urls.clone()), account).await?;
 
+        let cost = Cost::of(cluster, &accounts, leader, &measured).await?;
         let blocks = bench::check_blocks(cluster).await?;
-        let cost = Cost::between(&accounts, leader, &measured);
         let (beside, machine) = limits.beside(measured.sealed_per_s(), cost.written_bytes);
         let words = format!(
             "{}all {blocks} blocks verify, and the servers agree\n{}\n{beside}",

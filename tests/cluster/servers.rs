@@ -168,6 +168,23 @@ async fn a_learner_gets_every_block_and_none_waits_for_it_until_it_is_promoted()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_learner_of_an_only_server_is_replaced_when_it_has_lost_its_disk() {
+    let mut cluster = EmbeddedCluster::prepare_more(1, 2, |_| {});
+    cluster.start_node(1).await;
+    cluster.leader().await;
+    furnish(cluster.node(1), 3, 20).await;
+    cluster.start_node(2).await;
+    done(&cluster, 1, MemberChange::Learn(2)).await;
+    cluster.stop_node(2).await;
+    cluster.lose_disk(2);
+    Node::replace(&cluster.data_dir(2)).unwrap();
+    cluster.start_node(2).await;
+    until("it is rebuilt and takes part", async || cluster.node(2).status().await.leader).await;
+    done(&cluster, 1, MemberChange::Add(2)).await;
+    hand_over(&cluster, 2, 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_only_server_stays_and_leads_until_another_one_votes() {
     let mut cluster = EmbeddedCluster::prepare_more(1, 2, |_| {});
     cluster.start_node(1).await;

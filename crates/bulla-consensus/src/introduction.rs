@@ -205,7 +205,7 @@ impl Introduction<'_> {
             }
             if !silent.is_empty() {
                 tell(self.told, format!("{}: every server has to let it in again", silent.join(" and ")));
-            } else if self.is_majority(log_ends.len()) {
+            } else if self.are_most(log_ends.len()) {
                 self.fence.let_in();
                 return Ok(log_ends.into_iter().fold(LogEnd::default(), LogEnd::furthest));
             } else {
@@ -254,9 +254,13 @@ impl Introduction<'_> {
     /// majority with anybody: it only has to be known to one that does.
     fn is_majority(&self, servers: usize) -> bool {
         match self.belongs() {
-            true => 2 * servers > self.store.ledger().configuration().nodes.len(),
+            true => self.are_most(servers),
             false => servers > 1,
         }
+    }
+
+    fn are_most(&self, servers: usize) -> bool {
+        2 * servers > self.store.ledger().configuration().nodes.len()
     }
 }
 

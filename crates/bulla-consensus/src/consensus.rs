@@ -23,7 +23,7 @@ use crate::lost_seals::find_lost_seals;
 use crate::membership::{keep_voters, voters};
 use crate::network::Network;
 use crate::pace::give_way_when_slow;
-use crate::proposer::{Proposer, Submission};
+use crate::proposer::Proposer;
 use crate::purge::keep_log_short;
 use crate::quarantine::QuarantineDoor;
 use crate::refused::forget_refused;
@@ -34,6 +34,7 @@ use crate::settings::Settings;
 use crate::state_machine::{Progress, StateMachine};
 use crate::tasks::Tasks;
 use crate::transport::Transport;
+use crate::waiting::Submission;
 use crate::workers::Worker;
 use crate::{erasure, sealer};
 

@@ -3,11 +3,13 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::event::Event;
 use crate::local::LocalNetwork;
-use crate::trio::{MINUTE, enroll, settled, start_all};
+use crate::submit_error::SubmitError;
+use crate::trio::{MINUTE, enroll, enroll_all, settled, start_all};
 
 #[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_hangs_has_another_server_lead_and_recording_goes_on() {
@@ -99,4 +101,18 @@ async fn a_server_one_of_whose_tasks_panics_stops_and_another_one_leads() {
     let recorded = async { while enroll(asked, 1).await.is_err() {} };
     timeout(MINUTE, recorded).await.expect("recording goes on");
     assert_ne!(asked.engine.leader(), Some(leader));
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_batches_that_wait_for_a_slow_disk_leave_room_for_a_single_request() {
+    let (servers, leader) = start_all(&LocalNetwork::default(), 4_000).await;
+    let node = &servers[leader as usize - 1].node;
+    settled(node).await;
+    servers.iter().for_each(|server| server.disk_ms.store(20, Ordering::Relaxed));
+    // Sixteen of them are exactly as long as the queue.
+    let records = node.engine.settings.queue_bytes_max as u128 / 128 / 16;
+    let long = (1..=16).map(|batch| enroll_all(node, batch * records..(batch + 1) * records));
+    let (long, single) = tokio::join!(biased; join_all(long), enroll(node, 1));
+    single.expect("it finds room");
+    assert_eq!(long.iter().filter(|answer| matches!(answer, Err(SubmitError::Overloaded))).count(), 1);
 }

@@ -1,6 +1,5 @@
 //! Group forwarding: what waits where nobody leads is passed on to the leader together.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bulla_storage::Answer;
@@ -10,27 +9,27 @@ use tokio::task::JoinSet;
 use crate::command;
 use crate::engine::{AskError, Engine};
 use crate::message::{Reply, Request};
-use crate::proposer::{Decision, Submission, Undecided, answer_each, gather};
+use crate::waiting::{Decision, Submission, Undecided, Waiting, answer_each};
 
 /// How many requests to the leader are under way at once. Whatever comes meanwhile goes with the next one.
 const UNDER_WAY_MAX: usize = 4;
 
 /// Passes on what comes through `queue`, until the node stops.
 pub(crate) async fn forward(engine: Arc<Engine>, mut queue: mpsc::UnboundedReceiver<Submission>) {
-    let (mut waiting, mut under_way) = (VecDeque::new(), JoinSet::new());
+    let (mut waiting, mut under_way) = (Waiting::default(), JoinSet::new());
     loop {
         tokio::select! {
             biased;
             // Those under way have the store, which is to be free when the node has stopped.
             () = engine.stopped() => return under_way.shutdown().await,
             Some(_answered) = under_way.join_next() => {}
-            Some(submission) = queue.recv() => waiting.push_back(submission),
+            Some(submission) = queue.recv() => waiting.push(submission),
         }
         while let Ok(submission) = queue.try_recv() {
-            waiting.push_back(submission);
+            waiting.push(submission);
         }
         while under_way.len() < UNDER_WAY_MAX && !waiting.is_empty() {
-            let submissions = gather(&mut waiting, engine.settings.entry_bytes_max);
+            let submissions = waiting.gather(engine.settings.entry_bytes_max);
             let engine = engine.clone();
             under_way.spawn(async move {
                 let decision = ask(&engine, &submissions).await;

@@ -71,6 +71,7 @@ mod transport;
 mod trio;
 mod types;
 mod unwritten;
+mod waiting;
 mod wire;
 mod workers;
 

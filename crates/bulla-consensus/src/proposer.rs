@@ -4,13 +4,12 @@
 //! under way, how many records the open table will have, and puts its Close exactly where the table
 //! is full.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bulla_ledger::{Record, Transfer};
-use bulla_storage::{Answer, Batch};
+use bulla_ledger::Record;
+use bulla_storage::Batch;
 use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResponse;
@@ -23,38 +22,13 @@ use crate::membership::WantedServers;
 use crate::response::Response;
 use crate::state_machine::Progress;
 use crate::types::{Command, TypeConfig};
-
-/// Batches that wait together: those of one caller here, or all that another server passed on at once.
-pub(crate) struct Submission {
-    pub(crate) batches: Arc<[Batch]>,
-    pub(crate) bytes: usize,
-    pub(crate) answer: oneshot::Sender<Decision>,
-    /// Its place in the queue, given back when it is answered.
-    pub(crate) _room: OwnedSemaphorePermit,
-}
-
-/// What became of some batches: a list of answers for each.
-pub(crate) type Decision = Result<Vec<Vec<Answer>>, Undecided>;
-
-/// Why nothing was decided.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Undecided {
-    /// Not proposed, or nobody knows what became of it: to be tried again, with the same record ids.
-    TryAgain,
-    /// Too much waits at the leader.
-    Overloaded,
-    /// The leader's disk has no room.
-    DiskFull,
-}
+use crate::waiting::{Decision, Submission, Undecided, Waiting, answer_each, payload_bytes};
 
 /// How many closed tables may wait to be stored before no more records are taken.
 pub(crate) const UNSTORED_TABLES_MAX: u64 = 4;
 
 /// A disk that stores no table for so long hangs. Some are stored together, so a slow one may take seconds.
 const DISK_HANGS: Duration = Duration::from_secs(10);
-
-/// The most requests that go into one entry.
-const ENTRY_RECORDS_MAX: usize = 16_384;
 
 /// A short entry waits so that more joins it. One of so many bytes gains nothing by that, and while it waits for a disk,
 /// processors have nothing to do: so many of them may be under way in the place of a short one.
@@ -101,7 +75,7 @@ impl Proposer {
         let age_max = Duration::from_millis(self.engine.settings.table_age_ms_max);
         let mut tick = tokio::time::interval((age_max / 8).clamp(Duration::from_millis(5), Duration::from_millis(100)));
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut waiting = VecDeque::new();
+        let mut waiting = Waiting::default();
         loop {
             let old = self.expected.since.map(|since| since.heard + age_max).filter(|old| *old > Instant::now());
             tokio::select! {
@@ -113,19 +87,19 @@ impl Proposer {
                     self.close_when_due().await;
                 }
                 submission = queue.recv() => match submission {
-                    Some(submission) => waiting.push_back(submission),
+                    Some(submission) => waiting.push(submission),
                     None => return,
                 },
             }
             while !waiting.is_empty() {
-                let Some(slot) = self.slot(waiting.iter().map(|submission| submission.bytes).sum()).await else {
-                    answer_each(waiting.drain(..).collect(), Err(Undecided::TryAgain));
+                let Some(slot) = self.slot(waiting.bytes()).await else {
+                    answer_each(waiting.all(), Err(Undecided::TryAgain));
                     break;
                 };
                 while let Ok(submission) = queue.try_recv() {
-                    waiting.push_back(submission);
+                    waiting.push(submission);
                 }
-                self.propose(gather(&mut waiting, self.engine.settings.entry_bytes_max), slot).await;
+                self.propose(waiting.gather(self.engine.settings.entry_bytes_max), slot).await;
                 // Under load the tick above may not come for long.
                 self.look_at_the_disk().await;
                 self.close_when_due().await;
@@ -316,21 +290,6 @@ impl Since {
     }
 }
 
-/// Takes as many submissions as fit in one entry, and at least one.
-pub(crate) fn gather(waiting: &mut VecDeque<Submission>, bytes_max: usize) -> Vec<Submission> {
-    let (mut bytes, mut records) = (0, 0);
-    let mut gathered = Vec::new();
-    while let Some(next) = waiting.front() {
-        bytes += next.bytes;
-        records += next.batches.iter().map(|batch| batch.items.len()).sum::<usize>();
-        if !gathered.is_empty() && (bytes > bytes_max || records > ENTRY_RECORDS_MAX) {
-            break;
-        }
-        gathered.extend(waiting.pop_front());
-    }
-    gathered
-}
-
 type Decided = Result<ClientWriteResponse<TypeConfig>, ClientWriteError<TypeConfig>>;
 
 fn decision(decided: Option<Decided>) -> Decision {
@@ -342,42 +301,16 @@ fn decision(decided: Option<Decided>) -> Decision {
     }
 }
 
-/// Tells each submission what became of it.
-///
-/// # Panics
-/// When there are not as many lists of answers as batches.
-pub(crate) fn answer_each(submissions: Vec<Submission>, decision: Decision) {
-    if let Ok(answers) = &decision {
-        let batches: usize = submissions.iter().map(|submission| submission.batches.len()).sum();
-        assert_eq!(answers.len(), batches, "each batch has its answers");
-    }
-    let mut decision = decision.map(Vec::into_iter);
-    for submission in submissions {
-        let its = decision.as_mut().map(|answers| answers.take(submission.batches.len()).collect());
-        // Whoever asked may have gone away; what was recorded stays recorded.
-        let _gone = submission.answer.send(its.map_err(|why| *why));
-    }
-}
-
-/// What a batch counts against the limits, in bytes: its requests and its payloads. Frames and salts are not counted, so
-/// that a full batch of plain requests is exactly as long as it looks to its client.
-pub(crate) fn bytes_of(batch: &Batch) -> usize {
-    batch.items.len() * Transfer::LEN + payload_bytes(batch)
-}
-
 /// What a batch will take in a table, in bytes: its leaves with their lengths, and its payloads.
 fn table_bytes_of(batch: &Batch) -> usize {
     batch.items.len() * (Record::LEN + 2) + payload_bytes(batch)
-}
-
-fn payload_bytes(batch: &Batch) -> usize {
-    batch.items.iter().filter_map(|item| item.payload.as_ref()).map(|payload| payload.bytes.len()).sum()
 }
 
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::AtomicU64;
 
+    use bulla_ledger::Transfer;
     use bulla_storage::{Store, StoreOptions};
     use tempfile::TempDir;
 

@@ -8,8 +8,8 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::consensus::Consensus;
-use crate::proposer::{Submission, Undecided, bytes_of};
 use crate::submit_error::SubmitError;
+use crate::waiting::{SHORT_BYTES, Submission, Undecided, bytes_of};
 
 /// How long to wait before a submission that found no leader is tried again.
 const NO_LEADER: Duration = Duration::from_millis(50);
@@ -81,6 +81,11 @@ impl Consensus {
         batches: Arc<[Batch]>,
     ) -> Result<Option<Vec<Vec<Answer>>>, SubmitError> {
         let bytes = batches.iter().map(bytes_of).sum();
+        let (waits, bytes_max) = (self.queue_bytes(), self.engine.settings.queue_bytes_max);
+        // The last sixteenth is for short ones. An empty queue takes whatever fits in it.
+        if bytes > SHORT_BYTES && waits > 0 && waits + bytes > bytes_max - bytes_max / 16 {
+            return Err(SubmitError::Overloaded);
+        }
         let room = self.room.clone().try_acquire_many_owned(bytes as u32).map_err(|_| SubmitError::Overloaded)?;
         let (answer, answered) = oneshot::channel();
         queue.send(Submission { batches, bytes, answer, _room: room }).map_err(|_| SubmitError::Stopped)?;

@@ -1,5 +1,6 @@
 //! Three servers in one thread, for tests whose clock waits.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -68,9 +69,13 @@ async fn start(node_id: NodeId, network: &LocalNetwork, election_ms_min: u64) ->
 }
 
 pub(crate) async fn enroll(node: &Consensus, number: u128) -> Result<Vec<Answer>, SubmitError> {
-    let id = Uuid::from_u128(number);
-    let transfer = Transfer::enroll(RecordId(id), PartyId(id));
-    node.submit(Batch { atomic: false, items: vec![Item { transfer, payload: None }] }).await
+    enroll_all(node, number..number + 1).await
+}
+
+/// In one batch.
+pub(crate) async fn enroll_all(node: &Consensus, numbers: Range<u128>) -> Result<Vec<Answer>, SubmitError> {
+    let item = |id| Item { transfer: Transfer::enroll(RecordId(id), PartyId(id)), payload: None };
+    node.submit(Batch { atomic: false, items: numbers.map(Uuid::from_u128).map(item).collect() }).await
 }
 
 /// Waits until something is so, a minute at most.

@@ -17,7 +17,7 @@ use crate::erasure::ErasureStatus;
 use crate::event::Event;
 use crate::forwarder::forward;
 use crate::heard::Heard;
-use crate::incident::record_notices;
+use crate::incident::{NOTICES_MAX, record_notices};
 use crate::log_store::LogStore;
 use crate::lost_seals::find_lost_seals;
 use crate::membership::{keep_voters, voters};
@@ -130,7 +130,7 @@ impl Consensus {
                 return Err(io::Error::other(error));
             }
         };
-        let (notices, noticed) = mpsc::unbounded_channel();
+        let (notices, noticed) = mpsc::channel(NOTICES_MAX);
         let engine = Arc::new(Engine {
             raft,
             store,

@@ -7,6 +7,7 @@ use futures::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::event::Event;
+use crate::incident::{IncidentReport, NOTICES_MAX};
 use crate::local::LocalNetwork;
 use crate::submit_error::SubmitError;
 use crate::trio::{MINUTE, enroll, enroll_all, settled, start_all};
@@ -115,4 +116,16 @@ async fn long_batches_that_wait_for_a_slow_disk_leave_room_for_a_single_request(
     let (long, single) = tokio::join!(biased; join_all(long), enroll(node, 1));
     single.expect("it finds room");
     assert_eq!(long.iter().filter(|answer| matches!(answer, Err(SubmitError::Overloaded))).count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn reports_of_incidents_that_nobody_records_are_counted_and_do_not_pile_up_for_ever() {
+    let network = LocalNetwork::default();
+    let (servers, leader) = start_all(&network, 400).await;
+    let node = &servers[leader as usize - 1].node;
+    network.set_cut(leader, true);
+    for number in 0..NOTICES_MAX + 10 {
+        assert_eq!(node.engine.log_load().unrecorded_incidents, number.min(NOTICES_MAX));
+        node.report_incident(IncidentReport::over("planted", "node-1", &number.to_be_bytes(), String::new()));
+    }
 }

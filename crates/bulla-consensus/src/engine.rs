@@ -48,7 +48,7 @@ pub(crate) struct Engine {
     /// The leader as far as this node knows.
     pub(crate) leaders: watch::Sender<Option<NodeId>>,
     /// What is to be recorded about servers' copies.
-    pub(crate) notices: mpsc::UnboundedSender<Notice>,
+    pub(crate) notices: mpsc::Sender<Notice>,
     /// Held while blocks are pulled and adopted: a leader that asks again must not write into what is being fetched, and
     /// adopting clears away whatever is there.
     pub(crate) pulling: Arc<tokio::sync::Mutex<()>>,
@@ -167,6 +167,7 @@ impl Engine {
             slow_writes: self.log_tail.slow_writes(),
             unapplied_entries: self.log_tail.end().last_index.unwrap_or(0).saturating_sub(applied),
             unstored_tables: self.progress.borrow().unstored(),
+            unrecorded_incidents: self.notices.max_capacity() - self.notices.capacity(),
         }
     }
 

@@ -47,6 +47,8 @@ pub(crate) struct Fence {
     standing: watch::Sender<Standing>,
     /// How many processes were refused as second ones, and the last of them.
     doubles: Mutex<(u64, Option<Uuid>)>,
+    /// Held by every call to another server that is not answered yet.
+    calls: Arc<()>,
 }
 
 /// What this server is to the others.
@@ -143,6 +145,7 @@ impl Fence {
             known: RwLock::new(known),
             changing: Mutex::default(),
             doubles: Mutex::default(),
+            calls: Arc::default(),
             standing: watch::Sender::new(if is_let_in { Standing::LetIn } else { Standing::Asking }),
         })
     }
@@ -320,6 +323,10 @@ impl Fence {
             self.standing.send_replace(Standing::Outdated);
         }
     }
+
+    pub(crate) fn calls_under_way(&self) -> usize {
+        Arc::strong_count(&self.calls) - 1
+    }
 }
 
 impl Transport for Fence {
@@ -334,7 +341,7 @@ impl Transport for Fence {
             if !self.is_let_in() {
                 return Err(TransportError::Unreachable("the other servers have not let this one in".to_owned()));
             }
-            let mine = self.mine();
+            let (mine, _under_way) = (self.mine(), self.calls.clone());
             let answer = self.transport.call(to, lane, self.envelop(to, Purpose::Request, request), ttl).await?;
             if answer == REFUSED {
                 self.found_outdated(mine);

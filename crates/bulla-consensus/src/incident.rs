@@ -10,6 +10,7 @@ use bulla_sealing::leaf_hash;
 use bulla_storage::{Answer, Batch, Entry, Item, StorageError};
 use serde_json::json;
 use tokio::sync::mpsc;
+use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::sleep;
 use uuid::Uuid;
 
@@ -18,6 +19,9 @@ use crate::engine::Engine;
 
 /// How long to wait before a report that the ledger has not decided on is sent again.
 const AGAIN: Duration = Duration::from_secs(1);
+
+/// How many reports may wait to be recorded, at some hundred bytes each.
+pub(crate) const NOTICES_MAX: usize = 1 << 16;
 
 /// Something that is wrong with a server or its copy of the ledger, or that an operator did.
 ///
@@ -92,7 +96,12 @@ impl Engine {
 
     fn notice(&self, notice: Notice) {
         // Nobody listens any more when the node is stopping.
-        let _stopping = self.notices.send(notice);
+        if let Err(TrySendError::Full(notice)) = self.notices.try_send(notice) {
+            tracing::error!(
+                ?notice,
+                "{NOTICES_MAX} reports of incidents wait to be recorded; this one stands only here"
+            );
+        }
     }
 
     /// The record id under which an incident was recorded, or will be: the one that was derived for it, or the next one
@@ -175,7 +184,7 @@ impl Consensus {
 }
 
 /// Brings notices into the ledger, in their order, until the node stops.
-pub(crate) async fn record_notices(node: Consensus, mut notices: mpsc::UnboundedReceiver<Notice>) {
+pub(crate) async fn record_notices(node: Consensus, mut notices: mpsc::Receiver<Notice>) {
     let engine: Arc<Engine> = node.engine.clone();
     let record = async {
         while let Some(notice) = notices.recv().await {

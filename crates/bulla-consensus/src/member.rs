@@ -233,6 +233,11 @@ impl Member {
         self.run().map(|run| run.engine.log_load()).unwrap_or_default()
     }
 
+    /// Calls to other servers that wait to be sent, or for their answer.
+    pub fn peer_calls(&self) -> usize {
+        self.0.fence.calls_under_way()
+    }
+
     /// How many processes this member has refused because another one answered as the same server.
     pub fn doubles_refused(&self) -> u64 {
         self.0.fence.doubles_refused()

@@ -36,6 +36,8 @@ pub struct LogLoad {
     pub unapplied_entries: u64,
     /// Tables that are closed, and in memory only.
     pub unstored_tables: u64,
+    /// Reports of incidents that wait behind the one that is being recorded; at most 65,536.
+    pub unrecorded_incidents: usize,
 }
 
 impl Pace {

@@ -219,6 +219,11 @@ impl Node {
         self.0.member.wait_leader(limit).await.is_some()
     }
 
+    /// Calls to other servers that wait to be sent, or for their answer.
+    pub fn peer_calls(&self) -> usize {
+        self.0.member.peer_calls()
+    }
+
     /// Bytes of the requests that wait on this node to be recorded, here or by the leader.
     pub fn queue_bytes(&self) -> usize {
         self.0.member.queue_bytes()

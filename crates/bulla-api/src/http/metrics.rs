@@ -129,6 +129,8 @@ async fn measure(app: &App) {
         ("bulla_log_slow_writes", log.slow_writes as f64),
         ("bulla_log_unapplied_entries", log.unapplied_entries as f64),
         ("bulla_unstored_tables", log.unstored_tables as f64),
+        ("bulla_unrecorded_incidents", log.unrecorded_incidents as f64),
+        ("bulla_peer_calls", app.node.peer_calls() as f64),
         ("bulla_quarantined", f64::from(u8::from(status.quarantine.is_some()))),
     ];
     counter!("bulla_fsyncs_total", "node" => node.clone()).absolute(app.node.ledger().fsyncs());
@@ -224,6 +226,8 @@ fn describe() {
     describe_gauge!("bulla_log_slow_writes", "writes of the log in the last minute that took half a second or more");
     describe_gauge!("bulla_log_unapplied_entries", "entries of the log that wait to be agreed upon, or applied");
     describe_gauge!("bulla_unstored_tables", "closed tables that wait to be written to block files");
+    describe_gauge!("bulla_unrecorded_incidents", "reports of incidents that wait to be recorded");
+    describe_gauge!("bulla_peer_calls", "calls to other servers that wait to be sent, or for their answer");
     describe_counter!("bulla_doubles_refused_total", "processes refused because another one runs as the same server");
     describe_gauge!("bulla_recorded_size", "leaves recorded, headers included");
     describe_gauge!("bulla_sealed_height", "height of the newest sealed block; -1 before the first");

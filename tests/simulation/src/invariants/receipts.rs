@@ -13,7 +13,8 @@ pub fn check(server: &Server, told: &Told) -> Looked {
     let ledger = server.ledger().ok_or("a server does not run at the end")?;
     let policy = ledger.policy();
     let every = told.acknowledged.len() / RECEIPTS + 1;
-    for one in told.acknowledged.iter().step_by(every) {
+    // Each server proves others.
+    for one in told.acknowledged.iter().skip(node_id as usize % every).step_by(every) {
         let wrong = |why: String| format!("receipts: node {node_id} on {one:?}: {why}");
         match ledger.receipt(one.leaf_index, false).map_err(|error| wrong(error.to_string()))? {
             ReceiptAnswer::Ready(receipt) => {
@@ -28,4 +29,4 @@ pub fn check(server: &Server, told: &Told) -> Looked {
 }
 
 /// Each takes a few signatures to make and to check.
-const RECEIPTS: usize = 10;
+const RECEIPTS: usize = 4;

@@ -13,6 +13,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use bulla_simulation::{Planted, Search, World};
 use bulla_tests::arguments::Arguments;
 
+/// As the program `bulla` has it.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     let arguments = Arguments::given();
     let number = |name: &str| arguments.value::<u64>(name);

@@ -12,7 +12,7 @@ use crate::PROGRAM;
 #[tokio::test(flavor = "multi_thread")]
 async fn through_every_fault_nothing_acknowledged_is_lost_and_all_servers_agree() {
     let mut report = Report::default();
-    Soak::start(PROGRAM, 3).await.round(&mut report, Duration::ZERO).await;
+    Soak::start(PROGRAM, 3, None).await.round(&mut report, Duration::ZERO).await;
     report.not_run().for_each(|why| skipped(&why));
     tell(&report.to_string());
 }

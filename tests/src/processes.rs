@@ -18,6 +18,8 @@ use crate::embedded::{PATIENCE, until};
 /// Several `bulla serve` processes with mutual TLS between them. All end with it, however a test ends.
 pub struct ProcessCluster {
     program: PathBuf,
+    /// Of the servers that run another one.
+    releases: BTreeMap<u64, PathBuf>,
     directory: TempDir,
     config: ClusterConfig,
     servers: BTreeMap<u64, Child>,
@@ -46,6 +48,7 @@ impl ProcessCluster {
         std::fs::write(directory.path().join("cluster.toml"), config.to_toml()).expect("a configuration file");
         let cluster = ProcessCluster {
             program: program.into(),
+            releases: BTreeMap::new(),
             directory,
             config,
             servers: BTreeMap::new(),
@@ -70,6 +73,11 @@ impl ProcessCluster {
     /// From now on, all servers and commands are started through a command that becomes them, such as `nsenter`.
     pub fn run_through(&mut self, through: Vec<String>) {
         self.through = through;
+    }
+
+    /// From its next start on, a server runs another program `bulla`, such as that of an earlier release.
+    pub fn run_release(&mut self, node_id: u64, program: &Path) {
+        self.releases.insert(node_id, program.to_owned());
     }
 
     /// From its next start on, every server has another configuration.
@@ -110,7 +118,7 @@ impl ProcessCluster {
 
     async fn serve(&self, through: &[&str], node_id: u64, config: &Path) -> Child {
         let log = std::fs::File::options().create(true).append(true).open(self.log_path(node_id));
-        let mut command = self.command(through);
+        let mut command = self.command(through, self.releases.get(&node_id).unwrap_or(&self.program));
         command.args(["--json", "serve", "--node", &node_id.to_string(), "--config"]);
         command.arg(self.directory.path().join(config)).stdin(Stdio::null()).stderr(log.expect("a log file"));
         let mut server = command.stdout(Stdio::piped()).spawn().expect("the program starts");
@@ -132,9 +140,9 @@ impl ProcessCluster {
         self.directory.path().join(format!("node-{node_id}.toml"))
     }
 
-    fn command(&self, through: &[&str]) -> Command {
+    fn command(&self, through: &[&str], program: &Path) -> Command {
         let through = self.through.iter().map(OsStr::new).chain(through.iter().map(OsStr::new));
-        let mut words = through.chain([self.program.as_os_str()]);
+        let mut words = through.chain([program.as_os_str()]);
         let mut command = Command::new(words.next().expect("the program at least"));
         command
             .args(words)
@@ -247,7 +255,7 @@ impl ProcessCluster {
 
     /// The same through a command that becomes it.
     pub async fn run_as(&self, through: &[&str], arguments: &[&str]) -> Output {
-        let mut command = self.command(through);
+        let mut command = self.command(through, &self.program);
         let ended = tokio::time::timeout(PATIENCE, command.args(arguments).stdin(Stdio::null()).output()).await;
         ended.unwrap_or_else(|_| panic!("bulla {} does not end", arguments.join(" "))).expect("the program starts")
     }

@@ -1,18 +1,24 @@
 //! Real servers for hours, in which everything goes wrong again and again while callers go on calling.
 //!
 //! `cargo run --release -p bulla-tests --bin soak -- --hours 8`, or `--rounds 1` for a few minutes; then `--servers 5` for
-//! more than three. Prints a page in Markdown; `--json FILE` writes the same for machines. Ends with 1 when a promise was
+//! more than three, and `--beside FILE` for the program `bulla` of another release, which one of them is to run.
+//! Prints a page in Markdown; `--json FILE` writes the same for machines. Ends with 1 when a promise was
 //! broken, and with 2 when something could not go wrong on this machine. With any other beginning it is the program `bulla`, for
 //! the servers of a soak are this program too.
 
 use std::any::Any;
 use std::panic::AssertUnwindSafe;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use bulla_tests::arguments::Arguments;
 use bulla_tests::chaos::{Report, Soak};
 use futures::FutureExt;
+
+/// As the program `bulla` has it.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let arguments = Arguments::given();
@@ -23,8 +29,10 @@ fn main() -> ExitCode {
         _ => return bulla_api::main(),
     };
     let servers = number("--servers").unwrap_or(3.0) as usize;
+    // Servers are started in a directory of their own.
+    let beside = arguments.value::<PathBuf>("--beside").map(|file| file.canonicalize().expect("the file of --beside"));
     let runtime = tokio::runtime::Runtime::new().expect("threads");
-    let report = runtime.block_on(soak(servers, rounds, time));
+    let report = runtime.block_on(soak(servers, beside.as_deref(), rounds, time));
     println!("{report}");
     if let Some(path) = arguments.value::<String>("--json") {
         std::fs::write(path, format!("{}\n", report.to_json())).expect("the file of --json can be written");
@@ -37,10 +45,10 @@ fn main() -> ExitCode {
 }
 
 /// So many rounds, or as many as begin in that time, and no further than the first that breaks a promise.
-async fn soak(servers: usize, rounds: u64, time: Duration) -> Report {
+async fn soak(servers: usize, beside: Option<&Path>, rounds: u64, time: Duration) -> Report {
     let began = Instant::now();
     let program = std::env::current_exe().expect("this program has a path").display().to_string();
-    let mut soak = Soak::start(&program, servers).await;
+    let mut soak = Soak::start(&program, servers, beside).await;
     let mut report = Report::default();
     for round in 1..=rounds {
         if began.elapsed() >= time {

@@ -20,9 +20,13 @@ pub struct Site {
 }
 
 impl Site {
-    /// Founds a ledger and starts all its servers. `program` is what [`ProcessCluster::start`] wants.
-    pub async fn start(program: &str, servers: usize) -> Site {
+    /// Founds a ledger and starts all its servers. `program` is what [`ProcessCluster::start`] wants; the first server runs
+    /// the one `beside` it, if there is one.
+    pub async fn start(program: &str, servers: usize, beside: Option<&Path>) -> Site {
         let mut cluster = ProcessCluster::prepare(program, servers).await;
+        if let Some(other) = beside {
+            cluster.run_release(1, other);
+        }
         let disk = OwnDisk::in_place_of(&cluster.directory().join("data"), DISK_BYTES);
         if let Ok(disk) = &disk {
             cluster.run_through(disk.through(cluster.directory()));

@@ -1,5 +1,6 @@
 //! Rounds in which everything goes wrong once.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::fault::Fault;
@@ -15,9 +16,9 @@ pub struct Soak {
 
 impl Soak {
     /// Founds a ledger and starts its servers. `program` is what
-    /// [`ProcessCluster::start`](crate::processes::ProcessCluster::start) wants.
-    pub async fn start(program: &str, servers: usize) -> Soak {
-        Soak { site: Site::start(program, servers).await, round: 0 }
+    /// [`ProcessCluster::start`](crate::processes::ProcessCluster::start) wants; the first server runs the one `beside` it, if there is one.
+    pub async fn start(program: &str, servers: usize, beside: Option<&Path>) -> Soak {
+        Soak { site: Site::start(program, servers, beside).await, round: 0 }
     }
 
     /// Has every fault happen once while callers go on calling, then checks all that they were told. Sleeps and cuts last

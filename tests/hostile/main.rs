@@ -1,6 +1,7 @@
 //! Callers who mean no good are answered or cut off, and those beside them are served as ever.
 
 mod crowds;
+mod hoarders;
 mod honest;
 mod hostile;
 

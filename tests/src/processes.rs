@@ -195,6 +195,13 @@ impl ProcessCluster {
         self.servers[&node_id].id().expect("a running server")
     }
 
+    /// The most memory that a running server has had, in bytes.
+    pub fn memory_bytes(&self, node_id: u64) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid(node_id))).expect("Linux");
+        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("a process has memory");
+        line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") << 10
+    }
+
     /// Waits until a server ends by itself, and returns its exit code.
     pub async fn ends(&mut self, node_id: u64) -> Option<i32> {
         let mut server = self.servers.remove(&node_id).expect("a running server");

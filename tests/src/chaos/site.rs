@@ -1,7 +1,7 @@
 //! Servers that things happen to: how they reach each other, and the disk that they are on.
 
 use std::collections::BTreeMap;
-use std::fs::{read_dir, read_to_string};
+use std::fs::read_dir;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -76,13 +76,7 @@ impl Site {
 
     /// The most memory that a server has had since it was started, in bytes.
     pub fn memory_bytes(&self) -> u64 {
-        let of = |node_id: u64| {
-            let status = read_to_string(format!("/proc/{}/status", self.cluster.pid(node_id))).expect("Linux");
-            let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("a process has memory");
-            let kib = line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number");
-            kib << 10
-        };
-        self.cluster.config().nodes.iter().map(|node| of(node.id)).max().expect("there are servers")
+        self.servers().into_iter().map(|node_id| self.cluster.memory_bytes(node_id)).max().expect("there are servers")
     }
 
     /// What the first server has on the disk, in bytes.

@@ -1,0 +1,54 @@
+//! Callers who send nearly all of a long body and no more, so that the server has to keep it.
+
+use std::net::SocketAddr;
+
+use bulla_client::Stage;
+use bulla_tests::embedded::until;
+use bulla_tests::hostile::connect;
+use bulla_tests::processes::ProcessCluster;
+use futures::future::join_all;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::honest::Honest;
+use crate::{PROGRAM, address, metric};
+
+const BODY: usize = 4 << 20;
+const SET_ASIDE: u64 = 8 * BODY as u64;
+/// Together they send 1 GiB.
+const HOARDERS: usize = 256;
+/// What a connection may take beside its body: what is read ahead of it.
+const BUFFERS: u64 = 256 << 10;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn callers_who_would_take_all_memory_get_what_is_set_aside_and_it_is_free_when_they_are_gone() {
+    let mut cluster = ProcessCluster::prepare(PROGRAM, 1).await;
+    cluster.reconfigure(|config| {
+        (config.limits.bodies_bytes_max, config.limits.body_bytes_max) = (SET_ASIDE, BODY as u32);
+        config.limits.body_ms_max = 600_000;
+    });
+    cluster.start_server(1).await;
+    Honest::of(&cluster).call(Stage::Sealed).await;
+    let (server, before, body) = (address(&cluster), cluster.memory_bytes(1), vec![b' '; BODY]);
+
+    let hoarders = join_all((0..HOARDERS).map(|_| send(server, &body[1..]))).await;
+    Honest::of(&cluster).call(Stage::Sealed).await;
+    assert!(metric(&cluster, "bulla_long_bodies_bytes").await > 0.0, "some of them are waited for");
+    let taken = cluster.memory_bytes(1) - before;
+    assert!(taken <= 2 * SET_ASIDE + HOARDERS as u64 * BUFFERS, "they have taken {taken} bytes");
+
+    drop(hoarders);
+    until("they are gone", async || (metric(&cluster, "bulla_long_bodies_bytes").await == 0.0).then_some(())).await;
+    let mut status = [0; 12];
+    send(server, &body).await.read_exact(&mut status).await.expect("an answer");
+    assert_eq!(&status, b"HTTP/1.1 400", "all of a long body is read again, and blanks are no JSON");
+}
+
+/// Announces a body of `BODY` bytes, and sends these of it unless it is cut off.
+async fn send(server: SocketAddr, bytes: &[u8]) -> TcpStream {
+    let mut stream = connect(server).await.expect("a connection");
+    let head = "POST /v1/transfers HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\n";
+    stream.write_all(format!("{head}content-length: {BODY}\r\n\r\n").as_bytes()).await.expect("a head has room");
+    let _refused = stream.write_all(bytes).await;
+    stream
+}

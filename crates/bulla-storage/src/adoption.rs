@@ -8,12 +8,12 @@ use bulla_sealing::{AttestationError, Frontier, Header};
 use redb::Database;
 
 use crate::block_file::{Block, FileSum};
-use crate::catch_up::{Lacking, ReplayPoint};
+use crate::catch_up::{Lacking, ReplayPoint, remove_staged};
 use crate::chain::{Chain, Charter};
 use crate::changes::{Changes, Transaction, WithUnwritten};
 use crate::error::StorageError;
 use crate::fold::{FoldError, fold};
-use crate::ledger::{Ledger, remove_staged};
+use crate::ledger::Ledger;
 use crate::manifest::{ManifestRow, block_of_leaf, put_durable, read_chain};
 use crate::rebuild::CheckedBlock;
 use crate::recent::{Known, Recent};

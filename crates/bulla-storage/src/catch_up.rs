@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use crate::block_file::{Block, BlockFile, FileSum};
-use crate::directory::{partial, publish, write_private};
+use crate::directory::{height_of, partial, publish, write_private};
 use crate::disk::{Access, DiskFile, DiskPath};
 use crate::error::StorageError;
 use crate::ledger::Ledger;
@@ -51,13 +51,14 @@ impl StagedBlock {
         self.file.write_at(offset, piece)
     }
 
-    /// Makes it durable. Without this the next [`Store::open`](crate::Store::open) removes it.
+    /// Says that it is whole. Without this the next [`Store::open`](crate::Store::open) removes it. Its bytes are durable
+    /// then, and its name once it is adopted: what a power cut takes before that is fetched again.
     ///
     /// # Errors
     /// When the disk is full or fails.
     pub fn finish(self) -> Result<(), StorageError> {
         self.file.sync()?;
-        publish(&self.partial, &self.path)
+        self.partial.rename(&self.path)
     }
 }
 
@@ -133,14 +134,18 @@ impl Ledger {
         self.directory.incoming_block(height).remove()
     }
 
-    /// Keeps what a peer's [`Ledger::side_data`] answered for a height, durably.
+    /// Keeps what a peer's [`Ledger::side_data`] answered for a height. It is fetched anew for every adoption, so it is made
+    /// durable only where it has payloads: those must be found again, to be destroyed.
     ///
     /// # Errors
     /// When the disk is full or fails.
     pub fn stage_side(&self, height: u64, side_data: &[u8]) -> Result<(), StorageError> {
         let path = self.directory.incoming_side(height);
         let partial = partial(&path);
-        [&partial, &path].into_iter().try_for_each(destroy)?;
+        [&partial, &path].into_iter().try_for_each(remove_staged)?;
+        if SideData::has_no_payloads(side_data) {
+            return path.open(Access::CreatePrivate)?.write_at(0, side_data);
+        }
         write_private(&partial, side_data)?;
         publish(&partial, &path)
     }
@@ -173,5 +178,13 @@ impl Ledger {
             true => Ok(()),
             false => Err(StorageError::unknown(format!("block {height}"))),
         }
+    }
+}
+
+/// Removes something that was staged, and overwrites it first unless no payload is in it: of those there may be very many.
+pub(crate) fn remove_staged(path: &DiskPath) -> Result<(), StorageError> {
+    match height_of(path).is_some() || path.read().is_ok_and(|bytes| SideData::has_no_payloads(&bytes)) {
+        true => path.remove(),
+        false => destroy(path),
     }
 }

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuar
 use redb::Database;
 
 use crate::adoption::Rehearsed;
+use crate::catch_up::remove_staged;
 use crate::chain::{Chain, Charter};
 use crate::directory::{Directory, height_of, move_all_into};
 use crate::disk::DiskPath;
@@ -18,7 +19,6 @@ use crate::readers::Readers;
 use crate::recent::Recent;
 use crate::rows::Snapshot;
 use crate::seal::Seals;
-use crate::shred::destroy;
 use crate::states::States;
 use crate::stored::{Blocks, Stored};
 use crate::table::{ClosedTable, RecordTable, TableInfo};
@@ -330,15 +330,6 @@ fn clear_adopted(directory: &Directory, stored: u64) -> Result<(), StorageError>
     let height = |path: &DiskPath| path.file_stem()?.to_str()?.parse::<u64>().ok();
     let incoming = directory.incoming().list()?;
     incoming.iter().filter(|path| height(path).is_some_and(|height| height < stored)).try_for_each(remove_staged)
-}
-
-/// Removes something that was staged.
-pub(crate) fn remove_staged(path: &DiskPath) -> Result<(), StorageError> {
-    match height_of(path) {
-        // Of these there may be very many, and no payload is in them.
-        Some(_) => path.remove(),
-        None => destroy(path),
-    }
 }
 
 /// How many blocks the rows say there are.

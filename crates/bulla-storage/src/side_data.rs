@@ -23,6 +23,11 @@ pub(crate) struct SideData {
 }
 
 impl SideData {
+    /// Whether these bytes are side data, and nothing is in it that could be erased.
+    pub(crate) fn has_no_payloads(bytes: &[u8]) -> bool {
+        Self::decode(bytes).is_some_and(|side| side.payloads.is_empty())
+    }
+
     /// Of a stored block. Sealing is as it is now, not as it was when the block was stored: whoever replays the log
     /// from there meets attestations that are counted already, which is harmless.
     pub(crate) fn of(ledger: &Ledger, height: u64) -> Result<Self, StorageError> {

@@ -1,6 +1,7 @@
 //! Blocks between two servers: asked for at any moment, by hand, as a peer would.
 
 use std::fs;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -238,10 +239,64 @@ impl PeerHandler for Liar {
                     piece[middle] ^= 1;
                     message::piece(&piece)
                 }
+                Ok((Reply::Run(mut parts), _)) => {
+                    for part in &mut parts {
+                        let middle = part.len() / 2;
+                        part[middle] ^= 1;
+                    }
+                    wire::encode(&Reply::Run(parts))
+                }
                 _ => answer,
             }
         })
     }
+}
+
+/// A server that counts what it is asked, and may be of a release that knows no runs.
+struct Counting {
+    node: Consensus,
+    knows_runs: bool,
+    asked: AtomicU64,
+}
+
+impl PeerHandler for Counting {
+    fn handle(&self, from: NodeId, lane: Lane, request: Bytes) -> BoxFuture<'static, Bytes> {
+        self.asked.fetch_add(u64::from(lane == Lane::Blocks), Ordering::Relaxed);
+        match message::read_request(&request) {
+            Ok((Request::Run { .. }, _)) if !self.knows_runs => {
+                self.node.handle(from, lane, Bytes::from_static(&[1, 99]))
+            }
+            _ => self.node.handle(from, lane, request),
+        }
+    }
+}
+
+/// How many requests and fsyncs it takes a server to get so many small blocks.
+async fn cost_of_fetching(blocks: u64, knows_runs: bool) -> (u64, u64) {
+    let pair = Pair::new();
+    let store = pair.open(1);
+    record(&store, blocks);
+    let sender = Arc::new(Counting { node: pair.start(1, store).await, knows_runs, asked: AtomicU64::new(0) });
+    pair.network.attach(1, sender.clone());
+    let receiver = pair.start(2, pair.open(2)).await;
+    let ledger = receiver.engine.store.ledger();
+    let (before, alone) = (ledger.fsyncs(), Arc::new(receiver.engine.pulling.clone().lock_owned().await));
+    let replay_from = replay_from(blocks - 1).encode().into();
+    let manifest = SnapshotManifest { upto_height: blocks - 1, replay_from, configurations: [].into() };
+    receiver.engine.pull_good_blocks(1, &manifest, &alone).await.unwrap();
+    (sender.asked.load(Ordering::Relaxed), ledger.fsyncs() - before)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn small_blocks_come_many_in_a_message_and_cost_one_fsync_each() {
+    let (requests, fsyncs) = cost_of_fetching(300, true).await;
+    assert_eq!(requests, 4, "two runs of blocks, and two of their side data");
+    assert!((300..330).contains(&fsyncs), "{fsyncs} fsyncs");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn blocks_come_one_by_one_from_a_release_that_knows_no_runs() {
+    assert_eq!(cost_of_fetching(5, false).await.0, 5 * 6);
 }
 
 #[tokio::test(flavor = "multi_thread")]

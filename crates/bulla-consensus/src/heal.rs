@@ -3,8 +3,9 @@
 use bulla_storage::{Finding, Ledger, QuarantineReason, Remedy, RowKey, StorageError, Store};
 
 use crate::engine::Engine;
+use crate::fetch::fetch_whole;
 use crate::message::Part;
-use crate::pull::{PullError, fetch_whole, stage};
+use crate::pull::{PullError, stage};
 use crate::transport::NodeId;
 
 impl Engine {

@@ -18,6 +18,7 @@ mod engine;
 mod erasure;
 mod event;
 mod fence;
+mod fetch;
 mod forwarder;
 mod hand_over;
 mod heal;

@@ -8,9 +8,9 @@ use tokio::time::sleep;
 
 use crate::engine::Engine;
 use crate::event::Event;
+use crate::fetch::fetch_whole;
 use crate::incident::IncidentReport;
 use crate::message::Part;
-use crate::pull::fetch_whole;
 
 /// How long a table may be the next to be sealed before the others are asked about it.
 const PATIENCE: Duration = Duration::from_secs(2);

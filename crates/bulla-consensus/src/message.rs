@@ -92,6 +92,12 @@ pub(crate) enum Request {
     LogLength,
     /// How the server is.
     About,
+    /// One part of as many blocks from `height` on as fit in a message; of none, if the first does not.
+    Run {
+        height: u64,
+        upto_height: u64,
+        part: Part,
+    },
 }
 
 /// What had happened to a server that rebuilds its ledger.
@@ -156,6 +162,7 @@ pub(crate) enum Reply {
     Changing(Result<MemberStep, MembershipError>),
     LogLength(u64),
     About(About),
+    Run(Vec<Vec<u8>>),
 }
 
 /// openraft's answer to AppendEntries.

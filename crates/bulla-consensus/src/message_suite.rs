@@ -63,6 +63,7 @@ fn requests() -> Vec<Request> {
         Request::LogLength,
         Request::About,
         Request::Change(MemberChange::Learn(4)),
+        Request::Run { height: 8, upto_height: 9, part: Part::Side },
     ]
 }
 
@@ -99,6 +100,7 @@ fn replies() -> Vec<Reply> {
         Reply::Changing(Err(MembershipError::Refused("why".into()))),
         Reply::LogLength(43),
         Reply::About(About { release: "1.2.3".into(), time_us: 5, has_room: true }),
+        Reply::Run(vec![vec![1, 2], vec![3]]),
     ]
 }
 

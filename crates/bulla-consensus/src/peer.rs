@@ -12,6 +12,7 @@ use crate::answer_wire::WireAnswer;
 use crate::command::{self, Content};
 use crate::consensus::Consensus;
 use crate::engine::AskError;
+use crate::fetch::{PIECE_BYTES, run_of};
 use crate::heal::told;
 use crate::message::{self, Part, Reply, Request};
 use crate::submit_error::SubmitError;
@@ -95,6 +96,9 @@ impl Consensus {
             Request::Length { height, part } => Reply::Length(self.length(from, height, part).await?),
             Request::Piece { height, part, offset, length } => {
                 return self.piece(from, height, part, offset, length).await.map(Answer::Piece);
+            }
+            Request::Run { height, upto_height, part } => {
+                Reply::Run(self.read(move |ledger| Ok(run_of(ledger, height..=upto_height, part))).await?)
             }
             Request::Propose { command } => self.propose_for_peer(Command(command.into())).await?,
             Request::Rebuild { since_us, cause, what, held } => {
@@ -180,7 +184,7 @@ impl Consensus {
     }
 
     async fn piece(&self, from: NodeId, height: u64, part: Part, offset: u64, length: u32) -> Result<Bytes, String> {
-        let length = length.min(crate::pull::PIECE_BYTES) as usize;
+        let length = length.min(PIECE_BYTES) as usize;
         match part {
             Part::Block => self.read(move |ledger| ledger.read_block(height, offset, length)).await,
             Part::Side => {

@@ -1,22 +1,16 @@
-//! A follower that lacks blocks pulls them from the leader, piece by piece, before it switches to them.
+//! A follower that lacks blocks pulls them from the leader, before it switches to them.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bulla_storage::{Ledger, ReplayPoint, StorageError};
 use tokio::sync::OwnedMutexGuard;
 
-use crate::engine::{AskError, Engine, ask_peer};
-use crate::message::{Part, Reply, Request};
+use crate::engine::{AskError, Engine};
+use crate::fetch::Fetcher;
+use crate::message::Part;
 use crate::replay::ReplayFrom;
-use crate::transport::{Lane, NodeId, Transport};
+use crate::transport::NodeId;
 use crate::types::SnapshotManifest;
-
-/// Bytes of a block that travel in one message.
-pub(crate) const PIECE_BYTES: u32 = 1 << 20;
-
-/// How long one piece may take.
-const PIECE: Duration = Duration::from_secs(30);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PullError {
@@ -136,10 +130,12 @@ impl Engine {
         if blocks > 0 {
             tracing::info!(blocks, upto_height, from, "fetches blocks");
         }
+        let fetcher = |part| Fetcher::new(&*self.transport, part, upto_height);
+        let (blocks, sides) = (fetcher(Part::Block), fetcher(Part::Side));
         for height in lacking.blocks {
             if !ledger.is_staged(height) {
                 self.expect_room()?;
-                let block = fetch_whole(&*self.transport, from, height, Part::Block).await?;
+                let block = blocks.fetch(from, height).await?;
                 let alone = Arc::clone(alone);
                 self.with_ledger(move |ledger| {
                     let _alone = alone;
@@ -151,7 +147,7 @@ impl Engine {
         }
         for height in lacking.sides {
             self.expect_room()?;
-            let side = fetch_whole(&*self.transport, from, height, Part::Side).await?;
+            let side = sides.fetch(from, height).await?;
             let alone = Arc::clone(alone);
             self.with_ledger(move |ledger| {
                 let _alone = alone;
@@ -171,39 +167,9 @@ impl Engine {
     }
 }
 
-/// Keeps a peer's block for later, durably.
+/// Keeps a peer's block for later.
 pub(crate) fn stage(ledger: &Ledger, height: u64, block: &[u8]) -> Result<(), StorageError> {
     let mut staged = ledger.stage(height)?;
     staged.write(0, block)?;
     staged.finish()
-}
-
-/// One part of a block as a peer has it, piece by piece.
-pub(crate) async fn fetch_whole(
-    transport: &dyn Transport,
-    from: NodeId,
-    height: u64,
-    part: Part,
-) -> Result<Vec<u8>, PullError> {
-    let fetch = |source| PullError::Fetch { height, source };
-    let length =
-        match ask_peer(transport, Lane::Blocks, from, &Request::Length { height, part }, PIECE).await.map_err(fetch)? {
-            (Reply::Length(length), _) => length,
-            (other, _) => {
-                return Err(fetch(AskError::Failed(format!("unexpected answer {other:?}"))));
-            }
-        };
-    let mut whole = Vec::new();
-    while (whole.len() as u64) < length {
-        let request = Request::Piece { height, part, offset: whole.len() as u64, length: PIECE_BYTES };
-        match ask_peer(transport, Lane::Blocks, from, &request, PIECE).await.map_err(fetch)? {
-            (Reply::Piece, piece) if !piece.is_empty() => {
-                whole.extend_from_slice(&piece);
-            }
-            (other, _) => {
-                return Err(fetch(AskError::Failed(format!("unexpected answer {other:?}"))));
-            }
-        }
-    }
-    Ok(whole)
 }

@@ -5,20 +5,30 @@ use bulla_storage::{Adoption, CheckedBlock, Lacking, StagedProof, StorageError, 
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
+use crate::fetch::Fetcher;
 use crate::message::Part;
-use crate::pull::{PullError, fetch_whole, stage};
+use crate::pull::{PullError, stage};
 use crate::rebuild::{AGAIN, NotYet, Rebuild, wrong};
 use crate::transport::NodeId;
 
 /// Verified blocks in memory that wait to be folded in.
 const AHEAD_MAX: usize = 1;
 
+/// One attempt to get what is lacking.
+struct Refill<'a> {
+    rebuild: &'a Rebuild<'a>,
+    blocks: Fetcher<'a>,
+    sides: Fetcher<'a>,
+}
+
 impl Rebuild<'_> {
     /// Folds in what is lacking while more of it comes.
     pub(crate) async fn fetch_and_fold(&self, first: NodeId, adoption: Adoption) -> Result<Adoption, NotYet> {
         let (lacking, log) = (adoption.lacking(), adoption.log().clone());
         let (verified, to_fold) = mpsc::channel(AHEAD_MAX);
-        match tokio::join!(self.fetch(first, &lacking, log, verified), self.fold(adoption, to_fold)) {
+        let fetcher = |part| Fetcher::new(&**self.fence, part, lacking.sides.end.saturating_sub(1));
+        let refill = Refill { rebuild: self, blocks: fetcher(Part::Block), sides: fetcher(Part::Side) };
+        match tokio::join!(refill.fetch(first, &lacking, log, verified), self.fold(adoption, to_fold)) {
             (Ok(()), Ok(adoption)) => Ok(adoption),
             (Err(not_yet), Ok(adoption)) => {
                 self.blocking(move |store| store.ledger().give_up(adoption)).await.map_err(wrong)?;
@@ -44,7 +54,9 @@ impl Rebuild<'_> {
         }
         Ok(adoption)
     }
+}
 
+impl Refill<'_> {
     /// Stages what is lacking, each block verified on top of the log before it. Own blocks are good where all have signed
     /// them; all others come from `first`, or whoever has good ones.
     async fn fetch(
@@ -54,18 +66,18 @@ impl Rebuild<'_> {
         mut log: Frontier,
         verified: mpsc::Sender<Option<CheckedBlock>>,
     ) -> Result<(), NotYet> {
-        let ledger = self.store.ledger();
+        let ledger = self.rebuild.store.ledger();
         let mut came = false;
         for height in lacking.sides.clone() {
-            while !self.store.has_room().map_err(wrong)? {
+            while !self.rebuild.store.has_room().map_err(wrong)? {
                 if verified.is_closed() {
                     // Folding failed, and says why.
                     return Ok(());
                 }
-                self.tell("room on its disk".into());
+                self.rebuild.tell("room on its disk".into());
                 sleep(AGAIN).await;
             }
-            self.tell(format!("block {height} of {} to be verified", lacking.sides.end - 1));
+            self.rebuild.tell(format!("block {height} of {} to be verified", lacking.sides.end - 1));
             let mut block = None;
             if lacking.blocks.contains(&height) {
                 // The next one comes meanwhile. If it does not, that is told when it is its turn.
@@ -100,19 +112,19 @@ impl Rebuild<'_> {
         before: &Frontier,
         came: bool,
     ) -> Result<CheckedBlock, NotYet> {
-        if !came && self.store.ledger().is_staged(height) {
+        if !came && self.rebuild.store.ledger().is_staged(height) {
             self.fetch_side(first, height).await.map_err(pulled)?;
             match self.check(height, before).await {
                 Ok(block) if block.proof == StagedProof::Sealed => return Ok(block),
                 // One that the disk cannot read is as good as damaged: the others have it.
                 Ok(_) | Err(StorageError::BadBlock { .. } | StorageError::Io { .. }) => {
-                    self.blocking(move |store| store.set_aside_staged(height)).await.map_err(wrong)?;
+                    self.rebuild.blocking(move |store| store.set_aside_staged(height)).await.map_err(wrong)?;
                 }
                 Err(error) => return Err(wrong(error)),
             }
         }
         let mut why = NotYet::Wait("another server that answers".into());
-        for peer in std::iter::once(first).chain(self.peers().filter(|peer| *peer != first)) {
+        for peer in std::iter::once(first).chain(self.rebuild.peers().filter(|peer| *peer != first)) {
             why = match self.fetch_from(peer, height, before, came && peer == first).await {
                 Ok(block) => match block.proof {
                     StagedProof::Sealed | StagedProof::Agreed => return Ok(block),
@@ -134,27 +146,32 @@ impl Rebuild<'_> {
         before: &Frontier,
         came: bool,
     ) -> Result<CheckedBlock, PullError> {
-        // Its signatures may have become more since the block came.
         self.fetch_side(peer, height).await?;
         if !came {
             self.stage(peer, height).await?;
         }
+        let block = self.check(height, before).await?;
+        if !matches!(block.proof, StagedProof::TooFew(_)) {
+            return Ok(block);
+        }
+        // Its side data may have come in a run, long ago, and its signatures have become more since.
+        self.fetch_side(peer, height).await?;
         Ok(self.check(height, before).await?)
     }
 
     async fn stage(&self, peer: NodeId, height: u64) -> Result<(), PullError> {
-        let block = fetch_whole(&**self.fence, peer, height, Part::Block).await?;
-        Ok(self.blocking(move |store| stage(store.ledger(), height, &block)).await?)
+        let block = self.blocks.fetch(peer, height).await?;
+        Ok(self.rebuild.blocking(move |store| stage(store.ledger(), height, &block)).await?)
     }
 
     async fn fetch_side(&self, peer: NodeId, height: u64) -> Result<(), PullError> {
-        let side = fetch_whole(&**self.fence, peer, height, Part::Side).await?;
-        Ok(self.blocking(move |store| store.ledger().stage_side(height, &side)).await?)
+        let side = self.sides.fetch(peer, height).await?;
+        Ok(self.rebuild.blocking(move |store| store.ledger().stage_side(height, &side)).await?)
     }
 
     async fn check(&self, height: u64, before: &Frontier) -> Result<CheckedBlock, StorageError> {
         let before = before.clone();
-        self.blocking(move |store| store.ledger().check_staged(height, &before)).await
+        self.rebuild.blocking(move |store| store.ledger().check_staged(height, &before)).await
     }
 }
 

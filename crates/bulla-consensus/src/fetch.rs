@@ -1,0 +1,133 @@
+//! Parts of blocks from a peer: a long one piece by piece, and short ones in runs.
+//!
+//! A ledger with little to do has very many small blocks. Asked for one by one, they would come no faster than messages go
+//! there and back, which need not be faster than new ones are made.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use bulla_storage::{Ledger, StorageError};
+
+use crate::engine::{AskError, ask_peer};
+use crate::message::{Part, Reply, Request};
+use crate::pull::PullError;
+use crate::transport::{Lane, NodeId, Transport};
+
+/// Bytes of a block that travel in one message.
+pub(crate) const PIECE_BYTES: u32 = 1 << 20;
+
+/// How long one piece may take.
+const PIECE: Duration = Duration::from_secs(30);
+
+/// The most blocks in a run: the sender reads and checks each.
+const RUN_MAX: usize = 256;
+
+/// Fetches one part of blocks that are wanted in the order of their heights.
+pub(crate) struct Fetcher<'a> {
+    transport: &'a dyn Transport,
+    part: Part,
+    upto_height: u64,
+    ahead: Mutex<Ahead>,
+}
+
+/// What is left of the last run.
+#[derive(Default)]
+struct Ahead {
+    parts: BTreeMap<(NodeId, u64), Vec<u8>>,
+    /// No height from here on was asked for yet.
+    new_from: u64,
+}
+
+impl<'a> Fetcher<'a> {
+    pub(crate) fn new(transport: &'a dyn Transport, part: Part, upto_height: u64) -> Fetcher<'a> {
+        Fetcher { transport, part, upto_height, ahead: Mutex::default() }
+    }
+
+    /// The part as a peer has it, or had it when an earlier one was asked for. Whoever asks again is given what it has now.
+    pub(crate) async fn fetch(&self, from: NodeId, height: u64) -> Result<Vec<u8>, PullError> {
+        let (came, is_new) = self.take(from, height);
+        if let Some(part) = came {
+            return Ok(part);
+        }
+        let mut run = if is_new { self.run(from, height).await? } else { Vec::new() }.into_iter();
+        let Some(first) = run.next() else { return fetch_whole(self.transport, from, height, self.part).await };
+        self.ahead.lock().expect(NO_PANIC).parts = (height + 1..).map(|height| (from, height)).zip(run).collect();
+        Ok(first)
+    }
+
+    /// What came in a run, if it did, and whether nobody has asked for this height before.
+    fn take(&self, from: NodeId, height: u64) -> (Option<Vec<u8>>, bool) {
+        let mut ahead = self.ahead.lock().expect(NO_PANIC);
+        let is_new = height >= ahead.new_from;
+        ahead.new_from = ahead.new_from.max(height + 1);
+        (ahead.parts.remove(&(from, height)), is_new)
+    }
+
+    async fn run(&self, from: NodeId, height: u64) -> Result<Vec<Vec<u8>>, PullError> {
+        let request = Request::Run { height, upto_height: self.upto_height, part: self.part };
+        match ask_peer(self.transport, Lane::Blocks, from, &request, PIECE).await {
+            Ok((Reply::Run(parts), _)) => Ok(parts),
+            // An earlier release knows no runs. If anything else is wrong, it is said again.
+            Ok(_) | Err(AskError::Failed(_)) => Ok(Vec::new()),
+            Err(source) => Err(PullError::Fetch { height, source }),
+        }
+    }
+}
+
+/// What a peer is sent that asks for a run: the parts of these blocks, up to the first that does not fit in the message or
+/// cannot be read.
+pub(crate) fn run_of(ledger: &Ledger, heights: impl Iterator<Item = u64>, part: Part) -> Vec<Vec<u8>> {
+    let mut room = PIECE_BYTES as usize;
+    let fitting = |height| {
+        let bytes = whole_within(ledger, height, part, room).ok().flatten()?;
+        room -= bytes.len();
+        Some(bytes)
+    };
+    heights.take(RUN_MAX).map_while(fitting).collect()
+}
+
+fn whole_within(ledger: &Ledger, height: u64, part: Part, room: usize) -> Result<Option<Vec<u8>>, StorageError> {
+    let bytes = match part {
+        Part::Block if ledger.block_len(height)? > room as u64 => return Ok(None),
+        Part::Block => {
+            // The peer could do nothing with a damaged one.
+            ledger.checkpoint_from_disk(height)?;
+            ledger.read_block(height, 0, room)?
+        }
+        Part::Side => ledger.side_data(height)?,
+    };
+    Ok((bytes.len() <= room).then(|| bytes.into()))
+}
+
+/// One part of a block as a peer has it, piece by piece.
+pub(crate) async fn fetch_whole(
+    transport: &dyn Transport,
+    from: NodeId,
+    height: u64,
+    part: Part,
+) -> Result<Vec<u8>, PullError> {
+    let fetch = |source| PullError::Fetch { height, source };
+    let length =
+        match ask_peer(transport, Lane::Blocks, from, &Request::Length { height, part }, PIECE).await.map_err(fetch)? {
+            (Reply::Length(length), _) => length,
+            (other, _) => {
+                return Err(fetch(AskError::Failed(format!("unexpected answer {other:?}"))));
+            }
+        };
+    let mut whole = Vec::new();
+    while (whole.len() as u64) < length {
+        let request = Request::Piece { height, part, offset: whole.len() as u64, length: PIECE_BYTES };
+        match ask_peer(transport, Lane::Blocks, from, &request, PIECE).await.map_err(fetch)? {
+            (Reply::Piece, piece) if !piece.is_empty() => {
+                whole.extend_from_slice(&piece);
+            }
+            (other, _) => {
+                return Err(fetch(AskError::Failed(format!("unexpected answer {other:?}"))));
+            }
+        }
+    }
+    Ok(whole)
+}
+
+const NO_PANIC: &str = "parts are only put in and taken out";

@@ -72,6 +72,8 @@ async fn a_server_that_is_killed_at_each_fsync_of_its_start_in_turn_takes_part_w
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_is_killed_at_each_step_of_being_rebuilt_goes_on_with_it_and_has_everything() {
     let mut cluster = start(|_| {}).await;
+    // Side data is made durable only where a payload is in it.
+    cluster.succeed(&["party", "add", "Ada Byron", "--payload", r#"{"desk": 7}"#, "--wait", "sealed"]).await;
     let load = Load::start(&cluster.urls(), 2, 0).await;
     load.goes_on(ENOUGH).await;
     let killed = cluster.leader().await % 3 + 1;

@@ -367,6 +367,19 @@ fn a_staged_block_that_was_finished_outlives_a_restart() {
     assert_eq!(everything(follower.ledger()), everything(leader.ledger()));
 }
 
+/// Only the directory that a block is moved into is made durable, and some file systems keep the other one as it was.
+#[test]
+fn the_name_that_an_adopted_block_had_on_its_way_is_removed_and_the_block_stays_whole() {
+    let (leader, mut follower) = (leader(), follower());
+    fetch(leader.ledger(), follower.ledger(), 2, |_, _, _| {});
+    follower.ledger().adopt(2, replay_point(2, b"")).unwrap();
+    let on_its_way = follower.file("incoming/0000000001.block.partial");
+    std::fs::hard_link(follower.file("blocks/0000000001.block"), &on_its_way).unwrap();
+    follower.reopen();
+    assert!(!on_its_way.exists());
+    assert_eq!(everything(follower.ledger()), everything(leader.ledger()));
+}
+
 #[test]
 fn a_block_that_is_not_stored_is_unknown() {
     let leader = leader();

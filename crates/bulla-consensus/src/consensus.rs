@@ -45,9 +45,11 @@ const EVENTS_KEPT: usize = 1_024;
 #[derive(Clone)]
 pub struct Consensus {
     pub(crate) engine: Arc<Engine>,
-    /// Where submissions wait to be proposed, and where to be passed on to the leader.
+    /// Where submissions wait to be proposed, and where to be passed on to the leader: short ones by themselves, so that
+    /// they neither wait for long ones here nor are taken for one there.
     pub(crate) proposing: mpsc::UnboundedSender<Submission>,
-    pub(crate) forwarding: mpsc::UnboundedSender<Submission>,
+    pub(crate) forwarding_short: mpsc::UnboundedSender<Submission>,
+    pub(crate) forwarding_long: mpsc::UnboundedSender<Submission>,
     pub(crate) room: Arc<Semaphore>,
     /// Who writes to the data directory; taken by whoever waits for their end.
     writers: Arc<Mutex<Vec<Worker>>>,
@@ -156,7 +158,8 @@ impl Consensus {
         });
 
         let (proposing, to_propose) = mpsc::unbounded_channel();
-        let (forwarding, to_forward) = mpsc::unbounded_channel();
+        let (forwarding_short, short) = mpsc::unbounded_channel();
+        let (forwarding_long, long) = mpsc::unbounded_channel();
         let mut tasks = Tasks::default();
         tasks.spawn(&engine, "stop_raft", stop_raft(engine.clone()));
         tasks.spawn(&engine, "leave", leave(engine.clone()));
@@ -171,11 +174,12 @@ impl Consensus {
         tasks.spawn(&engine, "forget_refused", forget_refused(engine.clone()));
         tasks.spawn(&engine, "give_way_when_slow", give_way_when_slow(engine.clone()));
         tasks.spawn(&engine, "propose", Proposer::new(engine.clone()).run(to_propose));
-        tasks.spawn(&engine, "forward", forward(engine.clone(), to_forward));
+        tasks.spawn(&engine, "forward_short", forward(engine.clone(), short));
+        tasks.spawn(&engine, "forward_long", forward(engine.clone(), long));
         let room = Arc::new(Semaphore::new(engine.settings.queue_bytes_max.min(Semaphore::MAX_PERMITS)));
         let writers = Arc::new(Mutex::new(vec![log_writer, blocks_writer]));
         let tasks = Arc::new(Mutex::new(tasks));
-        let consensus = Consensus { engine, proposing, forwarding, room, writers, tasks };
+        let consensus = Consensus { engine, proposing, forwarding_short, forwarding_long, room, writers, tasks };
         let mut tasks = consensus.tasks.lock().expect("tasks are only taken");
         tasks.spawn(&consensus.engine, "record_notices", record_notices(consensus.clone(), noticed));
         tasks.spawn(&consensus.engine, "report_silence", report_silence(consensus.clone()));

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::event::Event;
@@ -116,6 +116,25 @@ async fn long_batches_that_wait_for_a_slow_disk_leave_room_for_a_single_request(
     let (long, single) = tokio::join!(biased; join_all(long), enroll(node, 1));
     single.expect("it finds room");
     assert_eq!(long.iter().filter(|answer| matches!(answer, Err(SubmitError::Overloaded))).count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn single_requests_through_a_follower_find_room_at_a_leader_whose_queue_is_full_of_long_batches() {
+    let (servers, leader) = start_all(&LocalNetwork::default(), 4_000).await;
+    let (node, follower) = (&servers[leader as usize - 1].node, &servers[leader as usize % 3].node);
+    settled(node).await;
+    servers.iter().for_each(|server| server.disk_ms.store(20, Ordering::Relaxed));
+    let records = node.engine.settings.queue_bytes_max as u128 / 128 / 16;
+    let long = |node, batch: u128| enroll_all(node, batch * records..(batch + 1) * records);
+    let (_, beside, singles) = tokio::join!(
+        biased;
+        join_all((1..=15).map(|batch| long(node, batch))),
+        long(follower, 16),
+        // Together they are longer than a short batch.
+        try_join_all((1..=200).map(|number| enroll(follower, number))),
+    );
+    assert!(matches!(beside, Err(SubmitError::Overloaded)), "the queue was not full");
+    singles.expect("they find room");
 }
 
 #[tokio::test(start_paused = true)]

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::consensus::Consensus;
 use crate::submit_error::SubmitError;
-use crate::waiting::{SHORT_BYTES, Submission, Undecided, bytes_of};
+use crate::waiting::{Submission, Undecided, are_short, bytes_of};
 
 /// How long to wait before a submission that found no leader is tried again.
 const NO_LEADER: Duration = Duration::from_millis(50);
@@ -42,7 +42,8 @@ impl Consensus {
             let leader = self.engine.leader();
             let decided = match leader {
                 Some(leader) if leader == self.engine.settings.node_id => self.submit_here(batch.clone()).await,
-                Some(_leader) => self.queue_up(&self.forwarding, batch.clone()).await,
+                Some(_leader) if are_short(&batch) => self.queue_up(&self.forwarding_short, batch.clone()).await,
+                Some(_leader) => self.queue_up(&self.forwarding_long, batch.clone()).await,
                 None => Ok(None),
             };
             match decided {
@@ -80,15 +81,15 @@ impl Consensus {
         queue: &mpsc::UnboundedSender<Submission>,
         batches: Arc<[Batch]>,
     ) -> Result<Option<Vec<Vec<Answer>>>, SubmitError> {
-        let bytes = batches.iter().map(bytes_of).sum();
+        let (bytes, is_short) = (batches.iter().map(bytes_of).sum(), are_short(&batches));
         let (waits, bytes_max) = (self.queue_bytes(), self.engine.settings.queue_bytes_max);
         // The last sixteenth is for short ones. An empty queue takes whatever fits in it.
-        if bytes > SHORT_BYTES && waits > 0 && waits + bytes > bytes_max - bytes_max / 16 {
+        if !is_short && waits > 0 && waits + bytes > bytes_max - bytes_max / 16 {
             return Err(SubmitError::Overloaded);
         }
         let room = self.room.clone().try_acquire_many_owned(bytes as u32).map_err(|_| SubmitError::Overloaded)?;
         let (answer, answered) = oneshot::channel();
-        queue.send(Submission { batches, bytes, answer, _room: room }).map_err(|_| SubmitError::Stopped)?;
+        queue.send(Submission { batches, bytes, is_short, answer, _room: room }).map_err(|_| SubmitError::Stopped)?;
         match answered.await {
             Ok(Ok(answers)) => Ok(Some(answers)),
             Ok(Err(Undecided::TryAgain)) => Ok(None),

@@ -11,6 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 pub(crate) struct Submission {
     pub(crate) batches: Arc<[Batch]>,
     pub(crate) bytes: usize,
+    pub(crate) is_short: bool,
     pub(crate) answer: oneshot::Sender<Decision>,
     /// Its place in the queue, given back when it is answered.
     pub(crate) _room: OwnedSemaphorePermit,
@@ -30,8 +31,13 @@ pub(crate) enum Undecided {
     DiskFull,
 }
 
-/// A submission of at most so many bytes is short: a hundred plain requests, or one with a payload of some pages.
-pub(crate) const SHORT_BYTES: usize = 16 << 10;
+/// Whether each of these batches is short, however many callers' they are.
+pub(crate) fn are_short(batches: &[Batch]) -> bool {
+    batches.iter().all(|batch| bytes_of(batch) <= SHORT_BYTES)
+}
+
+/// A hundred plain requests, or one with a payload of some pages.
+const SHORT_BYTES: usize = 16 << 10;
 
 /// The most requests that go into one entry.
 const ENTRY_RECORDS_MAX: usize = 16_384;
@@ -47,7 +53,7 @@ pub(crate) struct Waiting {
 
 impl Waiting {
     pub(crate) fn push(&mut self, submission: Submission) {
-        match submission.bytes <= SHORT_BYTES {
+        match submission.is_short {
             true => self.short.push_back(submission),
             false => self.long.push_back(submission),
         }
@@ -126,7 +132,8 @@ mod tests {
     fn push(waiting: &mut Waiting, each: &[usize]) {
         for bytes in each.iter().copied() {
             let _room = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
-            waiting.push(Submission { batches: Arc::new([]), bytes, answer: oneshot::channel().0, _room });
+            let (is_short, answer) = (bytes <= SHORT_BYTES, oneshot::channel().0);
+            waiting.push(Submission { batches: Arc::new([]), bytes, is_short, answer, _room });
         }
     }
 

@@ -5,7 +5,6 @@
 
 #![allow(unsafe_code)]
 
-use std::arch::asm;
 use std::arch::x86_64::{
     __m128i, _MM_HINT_T0, _mm_add_epi32, _mm_alignr_epi8, _mm_loadu_si128, _mm_prefetch, _mm_set_epi32, _mm_set1_epi8,
     _mm_sha256msg1_epu32, _mm_sha256msg2_epu32, _mm_sha256rnds2_epu32, _mm_shuffle_epi8, _mm_shuffle_epi32,
@@ -145,12 +144,17 @@ fn scheduled(schedule: &mut [__m128i; 4], four: usize) -> __m128i {
 }
 
 /// Has a value computed where it stands. Else the compiler does all of one message before it begins with the other.
+#[cfg(not(miri))]
 #[inline(always)]
 fn here(mut value: __m128i) -> __m128i {
     // SAFETY: there is no instruction in it.
-    unsafe { asm!("/* {} */", inout(xmm_reg) value, options(nostack, preserves_flags)) };
+    unsafe { std::arch::asm!("/* {} */", inout(xmm_reg) value, options(nostack, preserves_flags)) };
     value
 }
+
+/// Miri runs no assembly, not even none.
+#[cfg(miri)]
+use std::convert::identity as here;
 
 /// The sixteen words of a block.
 #[target_feature(enable = "sha,ssse3")]
@@ -199,3 +203,26 @@ fn big_endian() -> __m128i {
 
 const HIGH_HALF: i32 = 0b00_00_11_10;
 const REVERSED: i32 = 0b00_01_10_11;
+
+#[cfg(test)]
+mod tests {
+    use sha2::{Digest, Sha256};
+
+    use super::*;
+
+    /// Short enough for Miri, which has the instructions on any processor.
+    #[test]
+    fn each_lane_has_the_hash_of_its_own_message() {
+        let halves: Vec<[Hash; 2]> = (0..5).map(|number| [Hash([number; 32]), Hash([0xFF - number; 32])]).collect();
+        let messages = Vec::from_iter(halves.iter().map(|[left, right]| [&[1][..], &left.0, &right.0].concat()));
+        let mut blocks = [[[0; BLOCK]; 2]; 5];
+        messages.iter().zip(&mut blocks).for_each(|(message, blocks)| pad([], message, blocks));
+        let (mut of_blocks, mut of_pairs) = (Vec::new(), Vec::new());
+        fetch(blocks.as_ptr().cast());
+        padded(&blocks, &mut of_blocks);
+        pairs(1, &Vec::from_iter(&halves), &mut of_pairs);
+        let hashed = if is_possible() { &messages[..4] } else { &[] };
+        let expected = Vec::from_iter(hashed.iter().map(|message| Hash(Sha256::digest(message).into())));
+        assert_eq!([of_blocks, of_pairs], [expected.clone(), expected]);
+    }
+}

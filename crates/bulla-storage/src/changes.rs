@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use redb::{Database, Durability, ReadableTable, Table, WriteTransaction};
 
 use crate::error::StorageError;
+use crate::gap::Gap;
 use crate::packed::Change;
 use crate::rows::{Bytes, Row, Rows, summed};
 use crate::tables::Of;
@@ -51,6 +52,7 @@ pub(crate) struct Changes<'t> {
     path: &'t Path,
     tables: Vec<Table<'t, Bytes, Bytes>>,
     last_record_id: Option<Vec<u8>>,
+    gap: Gap,
 }
 
 impl<'t> Changes<'t> {
@@ -73,7 +75,7 @@ impl<'t> Changes<'t> {
             .map(|of| transaction.open_table(of.definition()))
             .collect::<Result<_, _>>()
             .map_err(StorageError::database(path))?;
-        let opened = Self { path, tables, last_record_id: None };
+        let opened = Self { path, tables, last_record_id: None, gap: Gap::default() };
         Ok(Self { last_record_id: opened.find_last_record_id()?, ..opened })
     }
 
@@ -97,10 +99,9 @@ impl<'t> Changes<'t> {
 
     /// Changes rows of one table, which come in the order of their keys.
     pub(crate) fn change(&mut self, of: Of, changes: &[Change<'_>]) -> Result<(), StorageError> {
-        if let (Of::Recorded | Of::Refused, Some((last, _))) = (of, changes.last())
-            && self.last_record_id.as_deref() < Some(last)
-        {
-            self.last_record_id = Some(last.to_vec());
+        if let (Of::Recorded | Of::Refused, Some((last, _))) = (of, changes.last()) {
+            self.last_record_id = self.last_record_id.take().max(Some(last.to_vec()));
+            self.gap = Gap::default();
         }
         let table = &mut self.tables[of as usize];
         let changed = match of.packed() {
@@ -146,6 +147,10 @@ impl<'t> Rows for Changes<'t> {
     fn last_record_id(&self) -> Option<&[u8]> {
         self.last_record_id.as_deref()
     }
+
+    fn gap(&self) -> &Gap {
+        &self.gap
+    }
 }
 
 /// The rows as they are being changed, and over them those that are written later.
@@ -171,5 +176,9 @@ impl<'t> Rows for WithUnwritten<'_, 't> {
 
     fn last_record_id(&self) -> Option<&[u8]> {
         self.changes.last_record_id()
+    }
+
+    fn gap(&self) -> &Gap {
+        self.changes.gap()
     }
 }

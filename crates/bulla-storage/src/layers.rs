@@ -9,6 +9,7 @@ use bulla_ledger::{
 
 use crate::changed_rows::{ChangedRows, PriorAt};
 use crate::error::StorageError;
+use crate::gap::is_in_a_gap;
 use crate::rows::{Rows, Snapshot};
 use crate::stored::{Stored, decode_record};
 use crate::table::{ClosedTable, RecordTable};
@@ -218,7 +219,7 @@ impl<R: Rows> Base for Stored<'_, R> {
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
         let key = record_id.as_bytes();
         let is_in = |of: Of| self.rows.get(of, key).map(|row| row.is_some());
-        Ok(self.may_have(record_id) && (is_in(Of::Recorded)? || is_in(Of::Refused)?))
+        Ok(self.may_have(record_id) && !is_in_a_gap(self.rows, key)? && (is_in(Of::Recorded)? || is_in(Of::Refused)?))
     }
 }
 

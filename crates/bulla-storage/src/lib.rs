@@ -33,6 +33,7 @@ mod first_release;
 #[cfg(test)]
 mod flipped;
 mod fold;
+mod gap;
 mod guard;
 mod guard_corrections;
 pub mod identity;

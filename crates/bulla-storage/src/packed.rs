@@ -6,13 +6,12 @@
 //! Each has the checksum that it would have alone, so damage is found, told and mended as that of any other row. One whose
 //! key is damaged hides no other: where a row does not stand in its place, they are looked through from the first to the last.
 
-use std::cmp::Ordering;
 use std::ops::{Bound, RangeBounds};
 
 use itertools::Itertools;
 use redb::{ReadableTable, StorageError, Table};
 
-use crate::rows::{Bytes, Row, checksum};
+use crate::rows::{Bytes, Row, checksum, unsummed};
 use crate::sorted::order;
 use crate::tables::Of;
 
@@ -38,23 +37,57 @@ impl Packed {
     ) -> Result<Option<Vec<u8>>, StorageError> {
         let Some((_, pack)) = table.range::<&[u8]>(..=key)?.next_back().transpose()? else { return Ok(None) };
         let pack = pack.value();
-        let found = self.in_its_place(pack, key).or_else(|| self.rows(pack).find(|(found, _)| *found == key));
+        let in_its_place = self.row(pack, self.place(pack, key));
+        let found = in_its_place.into_iter().chain(self.rows(pack)).find(|(found, _)| order(found, key).is_eq());
         Ok(found.map(|(_, stored)| stored.to_vec()))
     }
 
-    /// The row with a key, if all are in order.
-    fn in_its_place<'a>(self, pack: &'a [u8], key: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
+    /// The key of the first row from `key` on; `None` when there is no more. It is `key` itself where damage leaves that open.
+    pub(crate) fn next_key(
+        self,
+        table: &impl ReadableTable<Bytes, Bytes>,
+        key: &[u8],
+    ) -> Result<Option<Vec<u8>>, StorageError> {
+        let pack = table.range::<&[u8]>(..=key)?.next_back().transpose()?;
+        let pack = pack.as_ref().map_or(&[][..], |(_, pack)| pack.value());
+        let place = self.place(pack, key);
+        // A damaged key that misleads the search is one of the two that it ends between.
+        let mut beside = (place.saturating_sub(1)..=place).filter_map(|place| self.row(pack, place));
+        if beside.any(|(found, stored)| unsummed(self.of, found, stored).is_none()) {
+            return Ok(Some(key.to_vec()));
+        }
+        if let Some((next, _)) = self.row(pack, place) {
+            return Ok(Some(next.to_vec()));
+        }
+        let behind = table.range::<&[u8]>((Bound::Excluded(key), Bound::Unbounded))?.next().transpose()?;
+        Ok(behind.map(|(next, pack)| match self.first_whole(pack.value()) == Some(next.value()) {
+            true => next.value().to_vec(),
+            false => key.to_vec(),
+        }))
+    }
+
+    /// How many rows are below a key, if all are in order.
+    fn place(self, pack: &[u8], key: &[u8]) -> usize {
         let row = self.key + self.stored;
         let (mut start, mut end) = (0, pack.len() / row);
         while start < end {
             let middle = start.midpoint(end);
-            match order(&pack[middle * row..][..self.key], key) {
-                Ordering::Less => start = middle + 1,
-                Ordering::Greater => end = middle,
-                Ordering::Equal => return Some(pack[middle * row..][..row].split_at(self.key)),
+            match order(&pack[middle * row..][..self.key], key).is_lt() {
+                true => start = middle + 1,
+                false => end = middle,
             }
         }
-        None
+        start
+    }
+
+    /// The first key of a pack whose row is as it was written.
+    fn first_whole(self, pack: &[u8]) -> Option<&[u8]> {
+        self.rows(pack).find(|(key, stored)| unsummed(self.of, key, stored).is_some()).map(|(key, _)| key)
+    }
+
+    fn row(self, pack: &[u8], place: usize) -> Option<(&[u8], &[u8])> {
+        let row = self.key + self.stored;
+        pack.get(place * row..(place + 1) * row).map(|row| row.split_at(self.key))
     }
 
     /// The rows between two keys.
@@ -272,6 +305,7 @@ mod tests {
             table.insert(&key(0)[..], &pack[..]).unwrap();
             for number in (0..100).filter(|number| *number != 50) {
                 assert!(packed().get(table, &key(number)).unwrap().is_some(), "{number}");
+                assert_eq!(packed().next_key(table, &key(number)).unwrap(), Some(key(number)));
             }
             change(table, [50 | 0x8000].into_iter(), None);
             change(table, [50].into_iter(), Some([0; 8]));

@@ -15,6 +15,7 @@ use redb::{
 use crate::contain::contain;
 use crate::disk::DiskPath;
 use crate::error::StorageError;
+use crate::gap::Gap;
 use crate::overlay::open_beside;
 use crate::tables::Of;
 use crate::unwritten::Unwritten;
@@ -43,6 +44,9 @@ pub(crate) trait Rows {
 
     /// No record id is above this one; `None` when there are none.
     fn last_record_id(&self) -> Option<&[u8]>;
+
+    /// Record ids that are known to have no row here.
+    fn gap(&self) -> &Gap;
 
     fn get(&self, of: Of, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
         if let Some(value) = self.unwritten().and_then(|unwritten| unwritten.get(of, key)) {
@@ -95,6 +99,20 @@ pub(crate) trait Rows {
             None => self.table(of).last().map(|row| row.map(|(key, _)| key.value().to_vec())),
         };
         last.map_err(StorageError::database(self.path()))
+    }
+
+    /// The key of the first row from `key` on, of a table that redb has all rows of; `None` when there is no more. It may be
+    /// `key` itself where rows are damaged.
+    fn next_key(&self, of: Of, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
+        let next = match of.packed() {
+            Some(packed) => packed.next_key(self.table(of), key),
+            None => self.table(of).range::<&[u8]>(key..).and_then(|mut rows| rows.next().transpose()).map(|row| {
+                row.map(|(next, stored)| {
+                    unsummed(of, next.value(), stored.value()).map_or(key, |_| next.value()).to_vec()
+                })
+            }),
+        };
+        next.map_err(StorageError::database(self.path()))
     }
 
     /// The highest key of those tables that have record ids for keys.
@@ -174,6 +192,7 @@ pub(crate) struct Snapshot {
     tables: Vec<ReadOnlyTable<Bytes, Bytes>>,
     pub(crate) unwritten: Unwritten,
     last_record_id: Option<Vec<u8>>,
+    gap: Gap,
     /// Of rows that are read from the disk: keeps their pages there.
     _pages_stay: Option<ReadTransaction>,
 }
@@ -186,7 +205,7 @@ impl Snapshot {
             let tables: Result<Vec<_>, _> = Of::ALL.iter().map(|of| read.open_table(of.definition())).collect();
             let tables = tables.map_err(StorageError::database(path))?;
             let (path, unwritten) = (path.to_owned(), Unwritten::default());
-            let taken = Self { path, tables, unwritten, last_record_id: None, _pages_stay: None };
+            let taken = Self { path, tables, unwritten, last_record_id: None, gap: Gap::default(), _pages_stay: None };
             Ok(Self { last_record_id: taken.find_last_record_id()?, ..taken })
         })
     }
@@ -246,6 +265,10 @@ impl Rows for Snapshot {
 
     fn last_record_id(&self) -> Option<&[u8]> {
         self.last_record_id.as_deref()
+    }
+
+    fn gap(&self) -> &Gap {
+        &self.gap
     }
 }
 

@@ -133,11 +133,14 @@ impl Packed {
             let (here, later) = changes.split_at(end);
             changes = later;
             let changed = self.changed(&pack, here);
-            if key != changed.get(..self.key).unwrap_or_default() {
+            let packs = changed.chunks(self.pack_bytes(changed.len(), next.is_none()));
+            // Under a damaged key, all rows of a pack would stand where nobody looks for them.
+            let mut packs = packs.map(|pack| (self.first_whole(pack).unwrap_or(&pack[..self.key]), pack)).peekable();
+            if packs.peek().is_none_or(|(first, _)| *first != key) {
                 table.remove(&key[..])?;
             }
-            for pack in changed.chunks(self.pack_bytes(changed.len(), next.is_none())) {
-                table.insert(&pack[..self.key], pack)?;
+            for (key, pack) in packs {
+                table.insert(key, pack)?;
             }
         }
         Ok(())
@@ -293,6 +296,21 @@ mod tests {
                 change(table, first..first + 1_000, Some([0; 8]));
             }
             assert_eq!(table.len().unwrap(), 60_000_u64.div_ceil(3_600 / 28));
+        });
+    }
+
+    #[test]
+    fn a_key_that_damage_has_made_low_takes_no_rows_with_it_when_their_pack_is_written() {
+        in_table(|table| {
+            change(table, 0..300, Some([0; 8]));
+            let mut pack = table.last().unwrap().unwrap().1.value().to_vec();
+            pack[10 * 28] ^= 1;
+            table.insert(&key(256)[..], &pack[..]).unwrap();
+            change(table, [300].into_iter(), Some([0; 8]));
+            for number in (0..=300).filter(|number| *number != 266) {
+                assert!(packed().get(table, &key(number)).unwrap().is_some(), "{number}");
+                assert_eq!(packed().next_key(table, &key(number)).unwrap(), Some(key(number)));
+            }
         });
     }
 

@@ -12,7 +12,7 @@ pub struct Planted {
     pub name: &'static str,
     /// What is wrong.
     pub what: &'static str,
-    /// The seed that found it first.
+    /// The seed from which it is looked for. Runs become other ones when servers say or write other things.
     pub found_by: u64,
     /// The promise that it must be seen to break.
     pub breaks: &'static str,
@@ -24,7 +24,7 @@ pub struct Planted {
 
 /// All of them.
 pub const PLANTED: [Planted; 17] = [
-    code("entries", "log entries are acknowledged before they are durable", 82, "durable", Bug::EntriesNotDurable),
+    code("entries", "log entries are acknowledged before they are durable", 206, "durable", Bug::EntriesNotDurable),
     code("vote", "a vote is given and not written down", 13, "one leader", Bug::VoteNotWritten),
     code("no-guard", "a root is signed without the guard", 1, "signed once", Bug::GuardLeftOut),
     code("unstored", "a table is attested to before it is stored", 4, "sealed by all", Bug::AttestsUnstored),
@@ -39,14 +39,14 @@ pub const PLANTED: [Planted; 17] = [
         "sealed by all",
         Bug::SealsWithMajority,
     ),
-    code("no-ids", "a snapshot does not bring the record ids that are spent", 1, "durable", Bug::SnapshotWithoutIds),
+    code("no-ids", "a snapshot does not bring the record ids that are spent", 2, "durable", Bug::SnapshotWithoutIds),
     disk("log-sync", "the log is never durable", 2, "restart", Lie::LeavesOut(".segment")),
     disk("rows-sync", "the rows of blocks are never durable", 2, "whole", Lie::LeavesOut("ledger.redb")),
     disk("block-sync", "blocks are renamed before they are durable", 2, "whole", Lie::LeavesOut(".block.partial")),
     disk("names-sync", "blocks are named before their directory is durable", 2, "whole", Lie::LeavesOut("blocks")),
     disk("guard-sync", "the guard is never durable", 5, "signed once", Lie::LeavesOut("guard.log")),
     disk("home-sync", "the names in the data directory are never durable", 2, "sealed by all", Lie::LeavesOut("/data")),
-    disk("hidden-failure", "a write that failed is taken for done", 113, "whole", Lie::HidesFailures),
+    disk("hidden-failure", "a write that failed is taken for done", 125, "whole", Lie::HidesFailures),
 ];
 
 impl Planted {

@@ -98,14 +98,15 @@ impl ClusterCommand {
             ClusterCommand::Remove { server } => {
                 // Whether it is there at all is for the leader to say.
                 let before = member(client.cluster().await?, &server);
+                let was_learner = before.as_ref().is_ok_and(|before| before.role == Role::Learner);
                 let changed = until_done(async || client.remove_server(&server).await).await;
                 if matches!(&changed, Err(ClientError::Refused(problem)) if problem.code == "unknown_server") {
                     // What the server advises is meant for one that is to be added. This names those there are.
-                    member(client.cluster().await?, &server)?;
+                    before?;
                 }
                 let changed = changed?;
                 let name = one_line(&changed.name);
-                printer.show(&changed, || match before.is_ok_and(|before| before.role == Role::Learner) {
+                printer.show(&changed, || match was_learner {
                     true => format!("{name} follows no more, so stop it"),
                     false => format!("{name} belongs to the ledger no more, so stop it; {NEW_POLICY}"),
                 });

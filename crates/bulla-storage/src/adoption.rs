@@ -8,7 +8,7 @@ use bulla_sealing::{AttestationError, Frontier, Header};
 use redb::Database;
 
 use crate::block_file::{Block, FileSum};
-use crate::catch_up::{Lacking, ReplayPoint, remove_staged};
+use crate::catch_up::{Lacking, ReplayPoint, discard};
 use crate::chain::{Chain, Charter};
 use crate::changes::{Changes, Transaction, WithUnwritten};
 use crate::error::StorageError;
@@ -230,7 +230,7 @@ impl Ledger {
         }
         self.blocks.close_all();
         self.remove_unadopted()?;
-        self.directory.incoming().list()?.iter().try_for_each(remove_staged)?;
+        self.directory.incoming().list()?.iter().try_for_each(discard)?;
         adopted
     }
 

@@ -13,7 +13,7 @@ use bulla_sealing::ConfigLeaf;
 
 use crate::adoption::Adoption;
 use crate::catch_up::Lacking;
-use crate::directory::{Directory, PARTIAL};
+use crate::directory::{Directory, is_partial};
 use crate::disk::DiskPath;
 use crate::epochs::write_earlier;
 use crate::error::StorageError;
@@ -183,8 +183,7 @@ impl Ledger {
 
 /// Whether there is nothing in a directory but what a crash left of a backup that began.
 fn is_unused(dir: &DiskPath) -> Result<bool, StorageError> {
-    let unfinished = |path: &DiskPath| path.extension().is_some_and(|end| end == PARTIAL);
-    Ok(!dir.exists() || dir.list()?.iter().all(unfinished))
+    Ok(!dir.exists() || dir.list()?.iter().all(|path| is_partial(path)))
 }
 
 const PIECE_BYTES: usize = 8 << 20;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use crate::block_file::{Block, BlockFile, FileSum};
-use crate::directory::{height_of, partial, publish, write_private};
+use crate::directory::{height_of, is_partial, partial, publish, write_private};
 use crate::disk::{Access, DiskFile, DiskPath};
 use crate::error::StorageError;
 use crate::ledger::Ledger;
@@ -142,7 +142,7 @@ impl Ledger {
     pub fn stage_side(&self, height: u64, side_data: &[u8]) -> Result<(), StorageError> {
         let path = self.directory.incoming_side(height);
         let partial = partial(&path);
-        [&partial, &path].into_iter().try_for_each(remove_staged)?;
+        [&partial, &path].into_iter().try_for_each(discard)?;
         if SideData::has_no_payloads(side_data) {
             return path.open(Access::CreatePrivate)?.write_at(0, side_data);
         }
@@ -181,10 +181,13 @@ impl Ledger {
     }
 }
 
-/// Removes something that was staged, and overwrites it first unless no payload is in it: of those there may be very many.
-pub(crate) fn remove_staged(path: &DiskPath) -> Result<(), StorageError> {
-    match height_of(path).is_some() || path.read().is_ok_and(|bytes| SideData::has_no_payloads(&bytes)) {
-        true => path.remove(),
-        false => destroy(path),
-    }
+/// Removes a file that was staged or is incomplete, and overwrites it first unless no payload is in it: of those there may be
+/// very many.
+pub(crate) fn discard(path: &DiskPath) -> Result<(), StorageError> {
+    let has_no_payloads = match is_partial(path) {
+        // After a power cut this may even be a second name of a block that is stored.
+        true => height_of(&path.with_extension("")).is_some(),
+        false => height_of(path).is_some() || path.read().is_ok_and(|bytes| SideData::has_no_payloads(&bytes)),
+    };
+    if has_no_payloads { path.remove() } else { destroy(path) }
 }

@@ -9,7 +9,7 @@ use crate::error::StorageError;
 pub(crate) const FORMAT_VERSION: u32 = 1;
 
 /// What the name of a file that is not complete ends with.
-pub(crate) const PARTIAL: &str = "partial";
+const PARTIAL: &str = "partial";
 
 const LOCK: &str = "lock";
 
@@ -149,6 +149,11 @@ impl Directory {
 /// The path of the incomplete form of `path`.
 pub(crate) fn partial(path: &DiskPath) -> DiskPath {
     path.with_suffix(&format!(".{PARTIAL}"))
+}
+
+/// Whether it is the incomplete form of a file.
+pub(crate) fn is_partial(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == PARTIAL)
 }
 
 /// Makes a directory and its name durable; fine when it exists.

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuar
 use redb::Database;
 
 use crate::adoption::Rehearsed;
-use crate::catch_up::remove_staged;
+use crate::catch_up::discard;
 use crate::chain::{Chain, Charter};
 use crate::directory::{Directory, height_of, move_all_into};
 use crate::disk::DiskPath;
@@ -329,7 +329,7 @@ fn clear_unstored<'a>(
 fn clear_adopted(directory: &Directory, stored: u64) -> Result<(), StorageError> {
     let height = |path: &DiskPath| path.file_stem()?.to_str()?.parse::<u64>().ok();
     let incoming = directory.incoming().list()?;
-    incoming.iter().filter(|path| height(path).is_some_and(|height| height < stored)).try_for_each(remove_staged)
+    incoming.iter().filter(|path| height(path).is_some_and(|height| height < stored)).try_for_each(discard)
 }
 
 /// How many blocks the rows say there are.

@@ -25,7 +25,7 @@ pub(crate) struct SideData {
 impl SideData {
     /// Whether these bytes are side data, and nothing is in it that could be erased.
     pub(crate) fn has_no_payloads(bytes: &[u8]) -> bool {
-        Self::decode(bytes).is_some_and(|side| side.payloads.is_empty())
+        bytes.get(1..).and_then(|mut rest| take_u32(&mut rest)) == Some(0) && Self::decode(bytes).is_some()
     }
 
     /// Of a stored block. Sealing is as it is now, not as it was when the block was stored: whoever replays the log

@@ -6,10 +6,11 @@ use std::sync::{Arc, Mutex};
 use redb::{Builder, Database};
 
 use crate::annex::Annex;
+use crate::catch_up::discard;
 use crate::chain::Charter;
 use crate::changes::Changes;
 use crate::contain::contain;
-use crate::directory::{Directory, PARTIAL, height_of, make_dir, partial, publish, write_private};
+use crate::directory::{Directory, is_partial, make_dir, partial, publish, write_private};
 use crate::disk::{Access, DiskPath, Lock};
 use crate::error::StorageError;
 use crate::first_log;
@@ -230,14 +231,9 @@ fn remove_partials(directory: &Directory) -> Result<(), StorageError> {
     for dir in [directory.root().clone(), directory.raft_log(), directory.blocks(), directory.incoming()] {
         for path in dir.list()? {
             // Of the files there may be very many: their names are at hand, and what they are is to be asked of the disk.
-            if path.extension().is_some_and(|extension| extension == PARTIAL) && !path.is_dir() {
+            if is_partial(&path) && !path.is_dir() {
                 tracing::info!(path = %path.display(), "removed a file that a crash left incomplete");
-                match path.file_stem().and_then(|name| height_of(name.as_ref())) {
-                    // No payload is in a block, and after a power cut this may be a second name of one that is stored.
-                    Some(_) => path.remove()?,
-                    // What else a peer sent may have payloads in it.
-                    None => destroy(&path)?,
-                }
+                discard(&path)?;
             }
         }
     }

@@ -4,10 +4,10 @@ use bulla_ledger::Transfer;
 use bulla_node::{HandOverError, MemberChange, MemberStep, MembershipError, Node, NodeId, NodeOptions, ReceiptAnswer};
 use bulla_tests::embedded::{EmbeddedCluster, asset, furnish, height_of, party, plain, record_id, until};
 
-/// Three servers with a few records, and as many directories of others as to make it `servers`.
-async fn growing(servers: u64, tune: fn(&mut NodeOptions)) -> EmbeddedCluster {
-    let mut cluster = EmbeddedCluster::prepare_more(3, servers, tune);
-    for node_id in 1..=3 {
+/// So many founders with a few records, and as many directories of others as to make it `servers`.
+async fn founded(founders: u64, servers: u64, tune: fn(&mut NodeOptions)) -> EmbeddedCluster {
+    let mut cluster = EmbeddedCluster::prepare_more(founders, servers, tune);
+    for node_id in 1..=founders {
         cluster.start_node(node_id).await;
     }
     cluster.leader().await;
@@ -39,7 +39,7 @@ fn names(node: &Node) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_servers_become_five_the_first_three_leave_and_another_one_comes() {
-    let mut cluster = growing(6, |_| {}).await;
+    let mut cluster = founded(3, 6, |_| {}).await;
     let old = cluster.node(1).policy();
     for added in [4, 5] {
         cluster.start_node(added).await;
@@ -75,7 +75,7 @@ async fn three_servers_become_five_the_first_three_leave_and_another_one_comes()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_waits_for_a_server_that_is_lost_is_sealed_when_it_is_removed() {
-    let mut cluster = growing(3, |_| {}).await;
+    let mut cluster = founded(3, 3, |_| {}).await;
     hand_over(&cluster, 1, 1).await;
     let lost = cluster.follower().await;
     cluster.stop_node(lost).await;
@@ -105,7 +105,7 @@ async fn what_waits_for_a_server_that_is_lost_is_sealed_when_it_is_removed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_goes_on_whoever_leads_and_a_server_that_slept_through_it_learns_of_it() {
-    let mut cluster = growing(4, |options| options.raft.lag_entries_max = 10).await;
+    let mut cluster = founded(3, 4, |options| options.raft.lag_entries_max = 10).await;
     let leader = cluster.leader().await;
     let slept = leader % 3 + 1;
     let awake = slept % 3 + 1;
@@ -131,7 +131,7 @@ async fn a_change_goes_on_whoever_leads_and_a_server_that_slept_through_it_learn
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_lost_its_disk_learns_who_belongs_to_the_ledger_before_it_is_rebuilt() {
-    let mut cluster = growing(4, |_| {}).await;
+    let mut cluster = founded(3, 4, |_| {}).await;
     cluster.start_node(4).await;
     done(&cluster, 1, MemberChange::Add(4)).await;
     hand_over(&cluster, 1, 1).await;
@@ -147,7 +147,7 @@ async fn a_server_that_lost_its_disk_learns_who_belongs_to_the_ledger_before_it_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_gets_every_block_and_none_waits_for_it_until_it_is_promoted() {
-    let mut cluster = growing(4, |_| {}).await;
+    let mut cluster = founded(3, 4, |_| {}).await;
     cluster.start_node(4).await;
     done(&cluster, 1, MemberChange::Learn(4)).await;
     hand_over(&cluster, 1, 1).await;
@@ -169,10 +169,7 @@ async fn a_learner_gets_every_block_and_none_waits_for_it_until_it_is_promoted()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_learner_of_an_only_server_is_replaced_when_it_has_lost_its_disk() {
-    let mut cluster = EmbeddedCluster::prepare_more(1, 2, |_| {});
-    cluster.start_node(1).await;
-    cluster.leader().await;
-    furnish(cluster.node(1), 3, 20).await;
+    let mut cluster = founded(1, 2, |_| {}).await;
     cluster.start_node(2).await;
     done(&cluster, 1, MemberChange::Learn(2)).await;
     cluster.stop_node(2).await;
@@ -186,10 +183,7 @@ async fn the_learner_of_an_only_server_is_replaced_when_it_has_lost_its_disk() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_only_server_stays_and_leads_until_another_one_votes() {
-    let mut cluster = EmbeddedCluster::prepare_more(1, 2, |_| {});
-    cluster.start_node(1).await;
-    cluster.leader().await;
-    furnish(cluster.node(1), 3, 20).await;
+    let mut cluster = founded(1, 2, |_| {}).await;
     let removed = cluster.node(1).change_member(MemberChange::Remove(1)).await;
     assert!(matches!(removed, Err(MembershipError::Refused(_))), "{removed:?}");
 
@@ -205,7 +199,7 @@ async fn the_only_server_stays_and_leads_until_another_one_votes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn servers_do_not_change_where_nothing_could_be_recorded_afterwards() {
-    let mut cluster = growing(4, |_| {}).await;
+    let mut cluster = founded(3, 4, |_| {}).await;
     let (unknown, silent) = (MemberChange::Add(9), MemberChange::Add(4));
     let asked = async |change| cluster.node(1).change_member(change).await;
     until("nobody is there to be added", async || match asked(silent).await {
@@ -237,7 +231,7 @@ async fn a_server_that_was_lost_a_moment_ago_is_not_counted_on_when_another_is_r
     let patient = |options: &mut NodeOptions| {
         (options.raft.election_ms_min, options.raft.election_ms_max) = (2_000, 4_000);
     };
-    let cluster = growing(3, patient).await;
+    let cluster = founded(3, 3, patient).await;
     hand_over(&cluster, 1, 1).await;
     let leader = cluster.leader().await;
     let (lost, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);

@@ -50,6 +50,8 @@ mod proposer;
 mod pull;
 mod purge;
 mod quarantine;
+#[cfg(test)]
+mod queue_suite;
 mod rebuild;
 mod refill;
 mod refused;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bulla_benches::{Workload, height_of};
 use bulla_client::Replay;
 use bulla_node::{Batch, BlockFiles, NoPeers, Node, NodeOptions, ReceiptAnswer, found, identity_files};
-use bulla_sealing::{verify_receipt, verify_strict};
+use bulla_sealing::verify_receipt;
 use ed25519_dalek::{Signer, SigningKey};
 
 use super::cpu::{RUNS, elapsed_ns, repeat, spread};
@@ -65,18 +65,14 @@ pub fn measure(tree_ns: f64) {
         assert!(proofs.all(|proof| proof.is_some()), "all of the log is stored");
     });
     let key = SigningKey::from_bytes(&[7; 32]);
-    let signature = key.sign(MESSAGE).to_bytes();
-    let public = key.verifying_key().to_bytes();
+    let (signature, public) = (key.sign(MESSAGE), key.verifying_key());
     let signed = repeat(RECEIPTS as usize, || {
-        (0..RECEIPTS).for_each(|_| verify_strict(&public, MESSAGE, &signature).expect("it is signed"));
+        (0..RECEIPTS).for_each(|_| public.verify_strict(MESSAGE, &signature).expect("it is signed"));
     });
     println!("inclusion proof                     {proven} ns");
-    println!("receipt checked                     {checked} ns; one ed25519 check {signed} ns");
-    println!("  two of those (log and one node)   {:.0} % of it", 200.0 * signed.median / checked.median);
-    println!(
-        "receipt made, checked before it goes{made} ns; without that check {:.0} ns",
-        made.median - checked.median
-    );
+    println!("receipt checked, its seal known     {checked} ns");
+    println!("  each signature of a new seal      {signed} ns more");
+    println!("receipt made, checked before it goes{made} ns");
     runtime.block_on(node.shutdown());
 }
 

@@ -5,9 +5,10 @@ use ed25519_dalek::{Signer, SigningKey};
 use crate::checkpoint::Checkpoint;
 use crate::cursor::{Cursor, put_string};
 use crate::hash::Hash;
-use crate::keys::{BadSignature, check_key_name, verify_strict};
+use crate::keys::check_key_name;
 use crate::leaf::{DecodeError, rule};
 use crate::note::{NoteSignature, SignedNote};
+use crate::signature::{BadSignature, verify_strict};
 use crate::vkey::{SignatureType, VerifierKey};
 
 /// A `cosignature/v1` (C2SP tlog-cosignature) with what it was made over.

@@ -6,7 +6,8 @@ use std::str::FromStr;
 use ed25519_dalek::{Signer, SigningKey};
 
 use crate::hash::Hash;
-use crate::keys::{BadSignature, check_key_name, verify_strict};
+use crate::keys::check_key_name;
+use crate::signature::{BadSignature, verify_strict};
 use crate::vkey::{SignatureType, VerifierKey};
 
 /// A log at one size. Its text is what the log and its nodes sign.

@@ -1,6 +1,6 @@
 //! Names and public keys of those who sign, and what makes a set of them usable.
 
-use ed25519_dalek::{Signature, VerifyingKey};
+use ed25519_dalek::VerifyingKey;
 
 /// A node or witness, by name and Ed25519 public key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,24 +73,6 @@ pub enum KeyError {
 
 /// Most nodes of a ledger, and most witnesses of a policy.
 pub const NODES_MAX: usize = 64;
-
-/// The signature does not verify.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the signature does not verify")]
-pub struct BadSignature;
-
-/// Verifies an Ed25519 signature strictly: no small-order keys or points, no malleable encodings.
-///
-/// All voters must come to the same answer for the same bytes, so there is no other verification
-/// in this project.
-///
-/// # Errors
-/// [`BadSignature`] when the key is not usable or the signature is not one of 64 bytes under it.
-pub fn verify_strict(public_key: &[u8; 32], message: &[u8], signature: &[u8]) -> Result<(), BadSignature> {
-    let key = VerifyingKey::from_bytes(public_key).map_err(|_| BadSignature)?;
-    let signature = Signature::from_slice(signature).map_err(|_| BadSignature)?;
-    key.verify_strict(message, &signature).map_err(|_| BadSignature)
-}
 
 /// Checks that a name can stand in a signature line (C2SP signed-note): 1 to 255 bytes, no
 /// Unicode white space, no `+`, no control characters.

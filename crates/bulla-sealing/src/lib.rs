@@ -31,6 +31,7 @@ mod run;
 mod seal;
 mod servers;
 mod short_sha;
+mod signature;
 #[cfg(target_arch = "x86_64")]
 mod sixteen_sha;
 mod state_map;
@@ -52,7 +53,7 @@ pub use epoch::ledger_origin;
 pub use frontier::{Frontier, perfect_subtrees, subtree_root};
 pub use hash::{EMPTY_ROOT, Hash, HashTextError, leaf_hash, leaf_hashes, node_hash};
 pub use header::Header;
-pub use keys::{BadSignature, ConfigNode, KeyError, NODES_MAX, check_key_name, verify_strict};
+pub use keys::{ConfigNode, KeyError, NODES_MAX, check_key_name};
 pub use leaf::{DecodeError, KIND_CONFIG, KIND_HEADER, LEAF_BYTES_MAX, LEAF_MAGIC};
 pub use map_before::Before;
 pub use map_proof::{MAP_DEPTH_MAX, MapProof, MapProofError};
@@ -73,6 +74,7 @@ pub use receipt::{
 pub use run::Run;
 pub use seal::{SealError, Sealed, Signer, join_signatures, signed_checkpoint};
 pub use servers::ServersError;
+pub use signature::{BadSignature, verify_strict};
 pub use state_map::{StateMap, state_changes, state_keys, state_value, state_values};
 pub use state_proof::{CLAIMS_MAX, Claim, STATE_PROOF_BYTES_MAX, StateProof, StateProofError, VerifiedStates};
 pub use verify::{ReceiptError, Verified, verify_receipt};

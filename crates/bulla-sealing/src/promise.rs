@@ -8,9 +8,10 @@ use uuid::Uuid;
 
 use crate::checkpoint::canonical_u64;
 use crate::hash::Hash;
-use crate::keys::{ConfigNode, check_key_name, verify_strict};
+use crate::keys::{ConfigNode, check_key_name};
 use crate::note::{MalformedNote, NoteSignature, SignedNote};
 use crate::policy::Policy;
+use crate::signature::verify_strict;
 use crate::utc::utc_of_ms;
 use crate::vkey::{SignatureType, VerifierKey};
 

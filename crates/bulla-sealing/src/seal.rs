@@ -2,9 +2,9 @@
 
 use crate::attestation::{Attestation, verify_cosignature};
 use crate::checkpoint::{Checkpoint, MalformedCheckpoint, verify_log_signature};
-use crate::keys::BadSignature;
 use crate::note::{NoteSignature, SignedNote};
 use crate::policy::Policy;
+use crate::signature::BadSignature;
 use crate::vkey::VerifierKey;
 
 /// A checkpoint that satisfied a policy.

@@ -64,17 +64,12 @@ pub(crate) fn hash_each<const P: usize>(prefix: [u8; P], messages: impl Iterator
 pub(crate) fn hash_pairs(prefix: u8, pairs: &[&[Hash; 2]]) -> Vec<Hash> {
     let mut hashes = Vec::with_capacity(pairs.len());
     #[cfg(target_arch = "x86_64")]
-    crate::two_sha::pairs(prefix, pairs, &mut hashes);
-    match &pairs[hashes.len()..] {
-        few if few.len() < 4 => hashes.extend(few.iter().map(|[left, right]| hash_pair(prefix, left, right))),
-        many => hashes.append(&mut hash_each([prefix], many.iter().map(|pair| joined(pair)))),
+    {
+        crate::sixteen_sha::pairs(prefix, pairs, &mut hashes);
+        crate::two_sha::pairs(prefix, &pairs[hashes.len()..], &mut hashes);
     }
+    hashes.extend(pairs[hashes.len()..].iter().map(|[left, right]| hash_pair(prefix, left, right)));
     hashes
-}
-
-#[inline]
-fn joined([left, right]: &[Hash; 2]) -> [u8; BLOCK] {
-    [left.0, right.0].as_flattened().try_into().expect("two hashes fill a block")
 }
 
 /// Has memory fetched while something else is hashed, where the processor can be told to.
@@ -122,8 +117,8 @@ impl Gathered {
             let (messages, before) = (blocks.as_chunks::<N>().0, hashes.len());
             #[cfg(target_arch = "x86_64")]
             {
-                crate::two_sha::padded(messages, hashes);
-                crate::sixteen_sha::padded(&messages[hashes.len() - before..], hashes);
+                crate::sixteen_sha::padded(messages, hashes);
+                crate::two_sha::padded(&messages[hashes.len() - before..], hashes);
             }
             hashes.extend(messages[hashes.len() - before..].iter().map(hash));
         }
@@ -151,7 +146,7 @@ pub(crate) const BLOCK: usize = 64;
 /// Messages that are hashed at once.
 const GATHERED: usize = 16;
 /// The padding of FIPS 180-4 section 5.1.1: a one bit, zeros, and the length in bits.
-const END_OF_MESSAGE: u8 = 0x80;
+pub(crate) const END_OF_MESSAGE: u8 = 0x80;
 const LENGTH_AT: usize = BLOCK - 8;
 /// FIPS 180-4 section 5.3.3.
 pub(crate) const INITIAL: [u32; 8] =
@@ -189,7 +184,11 @@ mod tests {
         let pairs: Vec<[Hash; 2]> = (0..257).map(pair).collect();
         let expected =
             pairs.iter().map(|[left, right]| Hash(Sha256::digest([&[3][..], &left.0, &right.0].concat()).into()));
-        assert_eq!(hash_pairs(3, &pairs.iter().collect::<Vec<_>>()), expected.collect::<Vec<_>>());
+        let (pairs, expected) = (Vec::from_iter(&pairs), Vec::from_iter(expected));
+        // How they are hashed depends on how many they are.
+        for together in [4, pairs.len()] {
+            assert_eq!(Vec::from_iter(pairs.chunks(together).flat_map(|pairs| hash_pairs(3, pairs))), expected);
+        }
     }
 
     #[test]

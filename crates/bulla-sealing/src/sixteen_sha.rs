@@ -1,52 +1,110 @@
-//! SHA-256 of sixteen messages at once, in the registers of AVX-512: for processors that have no instructions for it.
+//! SHA-256 of sixteen messages at once, in the registers of AVX-512.
 //!
 //! It says `unsafe` for calling what only some processors can do, after asking whether this one can, and for reading and
-//! writing 64 bytes as one register.
+//! writing 32 or 64 bytes as one register.
 
 #![allow(unsafe_code)]
 
 use std::arch::x86_64::{
-    __m512i, _mm512_add_epi32, _mm512_loadu_si512, _mm512_ror_epi32, _mm512_set1_epi32, _mm512_set4_epi32,
-    _mm512_shuffle_epi8, _mm512_shuffle_i32x4, _mm512_srli_epi32, _mm512_storeu_si512, _mm512_ternarylogic_epi32,
+    __m512i, _mm256_loadu_si256, _mm256_storeu_si256, _mm512_add_epi32, _mm512_castsi256_si512, _mm512_castsi512_si256,
+    _mm512_inserti64x4, _mm512_loadu_si512, _mm512_or_si512, _mm512_ror_epi32, _mm512_set1_epi32, _mm512_set4_epi32,
+    _mm512_shuffle_epi8, _mm512_shuffle_i32x4, _mm512_slli_epi32, _mm512_srli_epi32, _mm512_ternarylogic_epi32,
     _mm512_unpackhi_epi32, _mm512_unpackhi_epi64, _mm512_unpacklo_epi32, _mm512_unpacklo_epi64,
 };
 
 use crate::hash::Hash;
-use crate::short_sha::{BLOCK, Blocks, INITIAL, ROUND};
+use crate::short_sha::{BLOCK, Blocks, END_OF_MESSAGE, INITIAL, ROUND};
 
-/// Appends the hashes of padded messages. One or two that are left over are left to the caller; so are all, if this processor
-/// has no such registers.
+/// Appends the hashes of padded messages. A few that are left over are left to the caller; so are all, if this processor has
+/// no such registers.
 pub(crate) fn padded<const N: usize>(messages: &[Blocks<N>], hashes: &mut Vec<Hash>) {
-    if messages.len() < FEWEST || !is_possible() {
-        return;
+    for (lanes, used) in sixteens(messages) {
+        // SAFETY: there are lanes only where the processor has both sets of instructions.
+        hashes.extend_from_slice(&unsafe { hash_padded(&lanes) }[..used]);
     }
-    for messages in messages.chunks(LANES).filter(|messages| messages.len() >= FEWEST) {
-        let lanes = std::array::from_fn(|lane| messages.get(lane).unwrap_or(&messages[0]));
-        // SAFETY: the processor has both sets of instructions.
-        hashes.extend_from_slice(&unsafe { hashed(&lanes) }[..messages.len()]);
+}
+
+/// The same for `prefix || left || right` of pairs, which are read where they are.
+pub(crate) fn pairs(prefix: u8, pairs: &[&[Hash; 2]], hashes: &mut Vec<Hash>) {
+    for (lanes, used) in sixteens(pairs) {
+        // SAFETY: there are lanes only where the processor has both sets of instructions.
+        hashes.extend_from_slice(&unsafe { hash_pairs(prefix, &lanes) }[..used]);
     }
+}
+
+/// A message for each lane, and how many of them are wanted: as often as that is possible, and worth it.
+fn sixteens<T>(messages: &[T]) -> impl Iterator<Item = ([&T; LANES], usize)> {
+    let worth_it = messages.chunks(LANES).take_while(|some| some.len() >= fewest() && is_possible());
+    worth_it.map(|some| (std::array::from_fn(|lane| some.get(lane).unwrap_or(&some[0])), some.len()))
 }
 
 fn is_possible() -> bool {
     is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512bw")
 }
 
+/// Sixteen take less time than so many do in any other way.
+fn fewest() -> usize {
+    if is_x86_feature_detected!("sha") { 8 } else { 3 }
+}
+
 /// FIPS 180-4 section 6.2.2, each word of its variables in sixteen lanes.
 #[target_feature(enable = "avx512f,avx512bw")]
-fn hashed<const N: usize>(messages: &[&Blocks<N>; LANES]) -> [Hash; LANES] {
-    let mut state = INITIAL.map(|word| _mm512_set1_epi32(word as i32));
+fn hash_padded<const N: usize>(messages: &[&Blocks<N>; LANES]) -> [Hash; LANES] {
+    let mut state = initial();
     for block in 0..N {
-        let mut schedule = words(&messages.map(|message| &message[block]));
-        compress(&mut state, &mut schedule);
-    }
-    let mut hashes = [Hash::ZERO; LANES];
-    for (place, word) in state.into_iter().enumerate() {
-        let mut lanes = [0_u32; LANES];
-        // SAFETY: the sixteen words are 64 bytes, which is what is written.
-        unsafe { _mm512_storeu_si512(lanes.as_mut_ptr().cast(), word) };
-        for (hash, lane) in hashes.iter_mut().zip(lanes) {
-            hash.0[4 * place..4 * place + 4].copy_from_slice(&lane.to_be_bytes());
+        let mut rows = [all(0); LANES];
+        for (row, message) in rows.iter_mut().zip(messages) {
+            // SAFETY: a block has the 64 bytes that are read.
+            *row = big_endian(unsafe { _mm512_loadu_si512(message[block].as_ptr().cast()) });
         }
+        compress(&mut state, &mut transposed(rows));
+    }
+    digests(state)
+}
+
+#[target_feature(enable = "avx512f,avx512bw")]
+fn hash_pairs(prefix: u8, pairs: &[&&[Hash; 2]; LANES]) -> [Hash; LANES] {
+    let mut rows = [all(0); LANES];
+    for (row, [left, right]) in rows.iter_mut().zip(pairs.map(|pair| *pair)) {
+        // SAFETY: a hash has the 32 bytes that are read.
+        let half = |hash: &Hash| unsafe { _mm256_loadu_si256(hash.0.as_ptr().cast()) };
+        *row = big_endian(_mm512_inserti64x4::<1>(_mm512_castsi256_si512(half(left)), half(right)));
+    }
+    // Behind the prefix each word begins with the last byte of the one before it.
+    let shifted = |before, word| _mm512_or_si512(_mm512_slli_epi32::<24>(before), _mm512_srli_epi32::<8>(word));
+    let (mut first, mut before) = (transposed(rows), all(prefix.into()));
+    for word in &mut first {
+        (*word, before) = (shifted(before, *word), *word);
+    }
+    let mut second = [all(0); 16];
+    second[0] = shifted(before, all(u32::from(END_OF_MESSAGE) << 24));
+    second[15] = all(8 * (1 + BLOCK as u32));
+    let mut state = initial();
+    compress(&mut state, &mut first);
+    compress(&mut state, &mut second);
+    digests(state)
+}
+
+#[target_feature(enable = "avx512f")]
+#[inline]
+fn initial() -> [__m512i; 8] {
+    let mut state = [all(0); 8];
+    for (lanes, word) in state.iter_mut().zip(INITIAL) {
+        *lanes = all(word);
+    }
+    state
+}
+
+#[target_feature(enable = "avx512f,avx512bw")]
+#[inline]
+fn digests(state: [__m512i; 8]) -> [Hash; LANES] {
+    let (mut words, mut hashes) = ([all(0); 16], [Hash::ZERO; LANES]);
+    for (word, lanes) in words.iter_mut().zip(state) {
+        *word = big_endian(lanes);
+    }
+    for (hash, row) in hashes.iter_mut().zip(transposed(words)) {
+        // SAFETY: a hash has the 32 bytes that are written.
+        unsafe { _mm256_storeu_si256(hash.0.as_mut_ptr().cast(), _mm512_castsi512_si256(row)) };
     }
     hashes
 }
@@ -59,7 +117,7 @@ fn compress(state: &mut [__m512i; 8], schedule: &mut [__m512i; 16]) {
     let [mut a, mut b, mut c, mut d, mut e, mut f, mut g, mut h] = *state;
     macro_rules! round {
         ($step:expr, $place:expr, $a:ident $b:ident $c:ident $d:ident $e:ident $f:ident $g:ident $h:ident) => {
-            let constant = _mm512_set1_epi32(ROUND[16 * $step + $place] as i32);
+            let constant = all(ROUND[16 * $step + $place]);
             let sum = xor(_mm512_ror_epi32::<6>($e), _mm512_ror_epi32::<11>($e), _mm512_ror_epi32::<25>($e));
             let chosen = _mm512_ternarylogic_epi32::<CHOOSE>($e, $f, $g);
             let input = _mm512_add_epi32($h, _mm512_add_epi32(schedule[$place], constant));
@@ -121,16 +179,24 @@ fn xor(one: __m512i, two: __m512i, three: __m512i) -> __m512i {
     _mm512_ternarylogic_epi32::<XOR>(one, two, three)
 }
 
-/// Word number i of every block in register i.
+/// The same word in every lane.
+#[target_feature(enable = "avx512f")]
+#[inline]
+fn all(word: u32) -> __m512i {
+    _mm512_set1_epi32(word as i32)
+}
+
+/// Every word with its bytes the other way round.
 #[target_feature(enable = "avx512f,avx512bw")]
 #[inline]
-fn words(blocks: &[&[u8; BLOCK]; LANES]) -> [__m512i; LANES] {
-    let big_endian = _mm512_set4_epi32(0x0C0D_0E0F, 0x0809_0A0B, 0x0405_0607, 0x0001_0203);
-    let mut words = [_mm512_set1_epi32(0); LANES];
-    for (row, block) in words.iter_mut().zip(blocks) {
-        // SAFETY: a block has the 64 bytes that are read.
-        *row = _mm512_shuffle_epi8(unsafe { _mm512_loadu_si512(block.as_ptr().cast()) }, big_endian);
-    }
+fn big_endian(words: __m512i) -> __m512i {
+    _mm512_shuffle_epi8(words, _mm512_set4_epi32(0x0C0D_0E0F, 0x0809_0A0B, 0x0405_0607, 0x0001_0203))
+}
+
+/// Word number i of every register in register i.
+#[target_feature(enable = "avx512f")]
+#[inline]
+fn transposed(mut words: [__m512i; LANES]) -> [__m512i; LANES] {
     // A register has four quarters of four words. First each four rows exchange words within their quarters ...
     for rows in words.as_chunks_mut::<4>().0 {
         let [a, b, c, d] = *rows;
@@ -162,8 +228,6 @@ const CHOOSE: i32 = 0b1100_1010;
 const MAJORITY: i32 = 0b1110_1000;
 
 const LANES: usize = 16;
-/// Sixteen take less time than so many one after another.
-const FEWEST: usize = 3;
 
 #[cfg(test)]
 mod tests {
@@ -172,19 +236,26 @@ mod tests {
     use super::*;
     use crate::short_sha::pad;
 
-    /// Where a processor has instructions for SHA-256 too, no other test comes here.
     #[test]
     fn each_lane_has_the_hash_of_its_own_message() {
-        for count in 0..=2 * LANES + FEWEST {
+        for count in [0, fewest() - 1, fewest(), LANES, LANES + fewest() - 1, 2 * LANES + fewest()] {
             let messages: Vec<[u8; 176]> =
-                (0..count).map(|number| std::array::from_fn(|place| (place + 13 * number) as u8)).collect();
-            let mut blocks = vec![[[0; BLOCK]; 3]; count];
-            messages.iter().zip(&mut blocks).for_each(|(message, blocks)| pad([], message, blocks));
-            let mut hashes = Vec::new();
-            padded(&blocks, &mut hashes);
-            let left = if count % LANES < FEWEST { count % LANES } else { 0 };
+                (0..count).map(|number| std::array::from_fn(|place| (place * (13 + 2 * number)) as u8)).collect();
+            let left = if count % LANES < fewest() { count % LANES } else { 0 };
             let hashed = if is_possible() { &messages[..count - left] } else { &[] };
-            assert_eq!(hashes, Vec::from_iter(hashed.iter().map(|message| Hash(Sha256::digest(message).into()))));
+            let expected = |bytes: usize| {
+                Vec::from_iter(hashed.iter().map(|message| Hash(Sha256::digest(&message[..bytes]).into())))
+            };
+
+            let (mut blocks, mut hashes) = (vec![[[0; BLOCK]; 3]; count], Vec::new());
+            messages.iter().zip(&mut blocks).for_each(|(message, blocks)| pad([], message, blocks));
+            padded(&blocks, &mut hashes);
+            assert_eq!(hashes, expected(176));
+
+            let pair = |message: &[u8; 176]| [1, 33].map(|at| Hash(message[at..at + 32].try_into().unwrap()));
+            let (of_messages, mut hashes) = (Vec::from_iter(messages.iter().map(pair)), Vec::new());
+            pairs(0, &Vec::from_iter(&of_messages), &mut hashes);
+            assert_eq!(hashes, expected(65));
         }
     }
 }

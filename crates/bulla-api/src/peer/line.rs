@@ -174,7 +174,7 @@ impl Line {
         };
         let mut sent = sent.into_inner().expect("no holder of the lock panics");
         sent.fail(&why);
-        Ended { why, answered: sent.answered }
+        Ended { why, answered: sent.answers > 0 }
     }
 }
 

@@ -13,8 +13,8 @@ use tokio::time::Instant;
 pub(super) struct Sent {
     requests: u64,
     unanswered: HashMap<u64, Unanswered>,
-    /// Whether the peer answered anything at all.
-    pub(super) answered: bool,
+    /// Those too that nobody waited for any more.
+    pub(super) answers: u64,
     /// Since when the peer owes an answer and sends nothing.
     silent_since: Option<Instant>,
 }
@@ -37,12 +37,12 @@ impl Sent {
     }
 
     pub(super) fn answer(&mut self, request_id: u64, answer: Result<Bytes, TransportError>) {
-        self.answered = true;
+        self.answers += 1;
         // An answer that nobody waits for any more is dropped.
         if let Some(waiting) = self.unanswered.remove(&request_id) {
             waiting.answer.send(answer).ok();
         }
-        self.silent_since = (!self.unanswered.is_empty()).then(Instant::now);
+        self.silent_since = (self.answers < self.requests).then(Instant::now);
     }
 
     /// Fails every call that was not answered, because the connection ended.
@@ -52,12 +52,11 @@ impl Sent {
         }
     }
 
-    /// Forgets the calls whose callers gave up, and says whether the peer seems to be gone: a caller
-    /// gave up, and nothing at all came for a long time.
+    /// Forgets the calls whose callers gave up, and says whether the peer seems to be gone: it owes an answer to one of those,
+    /// and nothing at all came for a long time. That may be the last call that was sent, for a socket that is full takes no more.
     pub(super) fn give_up(&mut self, now: Instant) -> bool {
-        let before = self.unanswered.len();
         self.unanswered.retain(|_, waiting| !waiting.answer.is_closed());
-        let gave_up = self.unanswered.len() < before;
+        let gave_up = self.answers + (self.unanswered.len() as u64) < self.requests;
         gave_up && self.silent_since.is_some_and(|since| now - since >= SILENCE_MAX)
     }
 }
@@ -111,6 +110,17 @@ mod tests {
         assert!(!sent.give_up(silent_since + SILENCE_MAX), "its caller still waits");
         drop(answered);
         assert!(sent.give_up(silent_since + SILENCE_MAX));
+    }
+
+    #[tokio::test]
+    async fn a_peer_is_gone_also_when_the_last_caller_gave_up_long_before() {
+        let mut sent = Sent::default();
+        let ((first, _), (second, _)) = (call(&mut sent), call(&mut sent));
+        assert!(!sent.give_up(Instant::now()));
+        sent.answer(first, Ok(Bytes::new()));
+        assert!(sent.give_up(Instant::now() + SILENCE_MAX));
+        sent.answer(second, Ok(Bytes::new()));
+        assert!(!sent.give_up(Instant::now() + SILENCE_MAX), "it owes nothing");
     }
 
     #[tokio::test]

@@ -8,10 +8,13 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use bulla_storage::{Ledger, StorageError};
+use bytes::Bytes;
+use tokio::time::sleep;
 
 use crate::engine::{AskError, ask_peer};
 use crate::message::{Part, Reply, Request};
 use crate::pull::PullError;
+use crate::silence::{LOOK_AGAIN, falls_silent};
 use crate::transport::{Lane, NodeId, Transport};
 
 /// Bytes of a block that travel in one message.
@@ -19,6 +22,9 @@ pub(crate) const PIECE_BYTES: u32 = 1 << 20;
 
 /// How long one piece may take.
 const PIECE: Duration = Duration::from_secs(30);
+
+/// How soon a peer says that it lives: pieces may be on their way before that.
+const SIGN_OF_LIFE: Duration = Duration::from_secs(5);
 
 /// The most blocks in a run: the sender reads and checks each.
 const RUN_MAX: usize = 256;
@@ -28,15 +34,24 @@ pub(crate) struct Fetcher<'a> {
     transport: &'a dyn Transport,
     part: Part,
     upto_height: u64,
-    ahead: Mutex<Ahead>,
+    ahead: Mutex<BTreeMap<NodeId, Ahead>>,
 }
 
-/// What is left of the last run.
+/// What is left of the last run of a peer.
 #[derive(Default)]
 struct Ahead {
-    parts: BTreeMap<(NodeId, u64), Vec<u8>>,
-    /// No height from here on was asked for yet.
-    new_from: u64,
+    parts: BTreeMap<u64, Vec<u8>>,
+    /// It is asked for no run that begins lower.
+    runs_from: u64,
+}
+
+impl Ahead {
+    /// From now on; tells how it was until now.
+    fn no_run_below(&mut self, height: u64) -> u64 {
+        let before = self.runs_from;
+        self.runs_from = before.max(height);
+        before
+    }
 }
 
 impl<'a> Fetcher<'a> {
@@ -46,27 +61,37 @@ impl<'a> Fetcher<'a> {
 
     /// The part as a peer has it, or had it when an earlier one was asked for. Whoever asks again is given what it has now.
     pub(crate) async fn fetch(&self, from: NodeId, height: u64) -> Result<Vec<u8>, PullError> {
-        let (came, is_new) = self.take(from, height);
-        if let Some(part) = came {
+        if let Some(part) = self.ahead_of(from, |ahead| ahead.parts.remove(&height)) {
             return Ok(part);
         }
-        let mut run = if is_new { self.run(from, height).await? } else { Vec::new() }.into_iter();
-        let Some(first) = run.next() else { return fetch_whole(self.transport, from, height, self.part).await };
-        self.ahead.lock().expect(NO_PANIC).parts = (height + 1..).map(|height| (from, height)).zip(run).collect();
+        let in_a_run = self.ahead_of(from, |ahead| height >= ahead.no_run_below(height + 1));
+        let mut run = if in_a_run { self.run(from, height).await? } else { Vec::new() }.into_iter();
+        let Some(first) = run.next() else { return self.alone(from, height).await };
+        let runs_from = height + 1 + run.len() as u64;
+        self.ahead_of(from, |ahead| *ahead = Ahead { parts: (height + 1..).zip(run).collect(), runs_from });
         Ok(first)
     }
 
-    /// What came in a run, if it did, and whether nobody has asked for this height before.
-    fn take(&self, from: NodeId, height: u64) -> (Option<Vec<u8>>, bool) {
-        let mut ahead = self.ahead.lock().expect(NO_PANIC);
-        let is_new = height >= ahead.new_from;
-        ahead.new_from = ahead.new_from.max(height + 1);
-        (ahead.parts.remove(&(from, height)), is_new)
+    /// Whether the part has come already, so that [`Self::fetch`] gives what the peer had some time ago.
+    pub(crate) fn has(&self, from: NodeId, height: u64) -> bool {
+        self.ahead_of(from, |ahead| ahead.parts.contains_key(&height))
+    }
+
+    async fn alone(&self, from: NodeId, height: u64) -> Result<Vec<u8>, PullError> {
+        let part = fetch_whole(self.transport, from, height, self.part).await?;
+        // After a long one the next is most likely long as well, and the peer would make it only to find that out.
+        let runs_from = height + if part.len() > PIECE_BYTES as usize { 2 } else { 1 };
+        self.ahead_of(from, |ahead| ahead.no_run_below(runs_from));
+        Ok(part)
+    }
+
+    fn ahead_of<T>(&self, from: NodeId, with: impl FnOnce(&mut Ahead) -> T) -> T {
+        with(self.ahead.lock().expect(NO_PANIC).entry(from).or_default())
     }
 
     async fn run(&self, from: NodeId, height: u64) -> Result<Vec<Vec<u8>>, PullError> {
         let request = Request::Run { height, upto_height: self.upto_height, part: self.part };
-        match ask_peer(self.transport, Lane::Blocks, from, &request, PIECE).await {
+        match ask(self.transport, from, &request).await {
             Ok((Reply::Run(parts), _)) => Ok(parts),
             // An earlier release knows no runs. If anything else is wrong, it is said again.
             Ok(_) | Err(AskError::Failed(_)) => Ok(Vec::new()),
@@ -108,17 +133,16 @@ pub(crate) async fn fetch_whole(
     part: Part,
 ) -> Result<Vec<u8>, PullError> {
     let fetch = |source| PullError::Fetch { height, source };
-    let length =
-        match ask_peer(transport, Lane::Blocks, from, &Request::Length { height, part }, PIECE).await.map_err(fetch)? {
-            (Reply::Length(length), _) => length,
-            (other, _) => {
-                return Err(fetch(AskError::Failed(format!("unexpected answer {other:?}"))));
-            }
-        };
+    let length = match ask(transport, from, &Request::Length { height, part }).await.map_err(fetch)? {
+        (Reply::Length(length), _) => length,
+        (other, _) => {
+            return Err(fetch(AskError::Failed(format!("unexpected answer {other:?}"))));
+        }
+    };
     let mut whole = Vec::new();
     while (whole.len() as u64) < length {
         let request = Request::Piece { height, part, offset: whole.len() as u64, length: PIECE_BYTES };
-        match ask_peer(transport, Lane::Blocks, from, &request, PIECE).await.map_err(fetch)? {
+        match ask(transport, from, &request).await.map_err(fetch)? {
             (Reply::Piece, piece) if !piece.is_empty() => {
                 whole.extend_from_slice(&piece);
             }
@@ -128,6 +152,19 @@ pub(crate) async fn fetch_whole(
         }
     }
     Ok(whole)
+}
+
+/// One message there and back, for as long as the peer is seen to live.
+async fn ask(transport: &dyn Transport, from: NodeId, request: &Request) -> Result<(Reply, Bytes), AskError> {
+    let silent = async {
+        sleep(LOOK_AGAIN).await;
+        falls_silent(transport, from, SIGN_OF_LIFE).await
+    };
+    tokio::select! {
+        biased;
+        answer = ask_peer(transport, Lane::Blocks, from, request, PIECE) => answer,
+        silent = silent => Err(AskError::Unanswered(silent.to_string())),
+    }
 }
 
 const NO_PANIC: &str = "parts are only put in and taken out";

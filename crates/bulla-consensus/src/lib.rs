@@ -62,6 +62,9 @@ mod scrub_status;
 mod scrubber;
 mod sealer;
 mod settings;
+mod silence;
+#[cfg(test)]
+mod silence_suite;
 mod standing;
 mod state_machine;
 mod status;

@@ -16,6 +16,7 @@ use openraft::{RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 
 use crate::heard::Heard;
 use crate::message::{self, Reply, Request};
+use crate::silence::falls_silent;
 use crate::transport::{Lane, NodeId, Transport, TransportError};
 use crate::types::{LogId, Snapshot, SnapshotManifest, TypeConfig, Vote};
 use crate::wire;
@@ -141,8 +142,12 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         let request = wire::encode(&Request::snapshot(&vote, &snapshot.meta, &snapshot.snapshot));
         let answer = self.call(RPCTypes::InstallSnapshot, Lane::Blocks, request, option.hard_ttl());
         let reply = tokio::select! {
+            biased;
             closed = cancel => return Err(StreamingError::Closed(closed)),
             reply = answer => reply?,
+            silent = falls_silent(&*self.transport, self.target, SIGN_OF_LIFE) => {
+                return Err(StreamingError::Unreachable(Unreachable::from_string(silent)));
+            }
         };
         match reply {
             Reply::Snapshot { vote } => Ok(SnapshotResponse::new(vote.into())),
@@ -165,3 +170,6 @@ impl RaftNetworkV2<TypeConfig> for Peer {
 
 /// What a byte may take on its way at most: a megabyte a second.
 const BYTE_TIME_MAX: Duration = Duration::from_micros(1);
+
+/// How soon a peer that takes in blocks says that it lives.
+const SIGN_OF_LIFE: Duration = Duration::from_secs(2);

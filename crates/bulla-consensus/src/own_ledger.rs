@@ -49,18 +49,20 @@ impl Engine {
     }
 
     async fn wait_for_all(&self) -> Option<()> {
-        let entries = loop {
-            let length = match self.leader() {
-                Some(leader) if leader == self.settings.node_id => self.led_log_length().await,
-                Some(leader) => self.log_length_at(leader).await,
-                None => None,
-            };
-            match length {
-                Some(entries) => break entries,
-                // Whoever leads next is elected in a moment.
-                None => sleep(Duration::from_millis(self.settings.heartbeat_ms)).await,
+        loop {
+            // What only that leader has may never be applied.
+            if let Some(leader) = self.leader()
+                && let Some(entries) = self.log_length_at(leader).await
+                && let Some(applied) = self.unless_another_leads(leader, self.applied(entries)).await
+            {
+                return applied;
             }
-        };
+            // Whoever leads next is elected in a moment.
+            sleep(Duration::from_millis(self.settings.heartbeat_ms)).await;
+        }
+    }
+
+    async fn applied(&self, entries: u64) -> Option<()> {
         let is_there =
             |metrics: &RaftMetrics<TypeConfig>| metrics.last_applied.map_or(0, |log_id| log_id.index + 1) >= entries;
         let wait = self.raft.wait(None);
@@ -81,6 +83,9 @@ impl Engine {
     }
 
     async fn log_length_at(&self, leader: NodeId) -> Option<u64> {
+        if leader == self.settings.node_id {
+            return self.led_log_length().await;
+        }
         match self.ask_leader(leader, &Request::LogLength).await {
             Ok((Reply::LogLength(entries), _)) => Some(entries),
             _ => None,

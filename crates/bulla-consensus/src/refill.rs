@@ -58,10 +58,10 @@ impl Rebuild<'_> {
 
 impl Refill<'_> {
     /// Stages what is lacking, each block verified on top of the log before it. Own blocks are good where all have signed
-    /// them; all others come from `first`, or whoever has good ones.
+    /// them; all others come from `first`, or whoever has good ones, and takes its place if it sends none.
     async fn fetch(
         &self,
-        first: NodeId,
+        mut first: NodeId,
         lacking: &Lacking,
         mut log: Frontier,
         verified: mpsc::Sender<Option<CheckedBlock>>,
@@ -90,8 +90,11 @@ impl Refill<'_> {
                     // At the next attempt it would pass for one of this server's own.
                     ledger.unstage(height + 1).map_err(wrong)?;
                 }
-                let fetched = fetched?;
+                let (from, fetched) = fetched?;
                 (log, came) = (fetched.log.clone(), next_came);
+                if !came {
+                    first = from;
+                }
                 block = Some(fetched);
             } else {
                 self.fetch_side(first, height).await.map_err(pulled)?;
@@ -104,18 +107,18 @@ impl Refill<'_> {
         Ok(())
     }
 
-    /// Stages a block, unless it just `came` from `first`, and verifies it.
+    /// Stages a block, unless it just `came` from `first`, and verifies it. Tells who had a good one.
     async fn fetch_block(
         &self,
         first: NodeId,
         height: u64,
         before: &Frontier,
         came: bool,
-    ) -> Result<CheckedBlock, NotYet> {
+    ) -> Result<(NodeId, CheckedBlock), NotYet> {
         if !came && self.rebuild.store.ledger().is_staged(height) {
             self.fetch_side(first, height).await.map_err(pulled)?;
             match self.check(height, before).await {
-                Ok(block) if block.proof == StagedProof::Sealed => return Ok(block),
+                Ok(block) if block.proof == StagedProof::Sealed => return Ok((first, block)),
                 // One that the disk cannot read is as good as damaged: the others have it.
                 Ok(_) | Err(StorageError::BadBlock { .. } | StorageError::Io { .. }) => {
                     self.rebuild.blocking(move |store| store.set_aside_staged(height)).await.map_err(wrong)?;
@@ -127,7 +130,7 @@ impl Refill<'_> {
         for peer in std::iter::once(first).chain(self.rebuild.peers().filter(|peer| *peer != first)) {
             why = match self.fetch_from(peer, height, before, came && peer == first).await {
                 Ok(block) => match block.proof {
-                    StagedProof::Sealed | StagedProof::Agreed => return Ok(block),
+                    StagedProof::Sealed | StagedProof::Agreed => return Ok((peer, block)),
                     StagedProof::TooFew(few) => NotYet::Wait(format!("more signatures of block {height}: {few}")),
                 },
                 Err(error) => {
@@ -146,15 +149,16 @@ impl Refill<'_> {
         before: &Frontier,
         came: bool,
     ) -> Result<CheckedBlock, PullError> {
+        let is_old = self.sides.has(peer, height);
         self.fetch_side(peer, height).await?;
         if !came {
             self.stage(peer, height).await?;
         }
         let block = self.check(height, before).await?;
-        if !matches!(block.proof, StagedProof::TooFew(_)) {
+        if !(is_old && matches!(block.proof, StagedProof::TooFew(_))) {
             return Ok(block);
         }
-        // Its side data may have come in a run, long ago, and its signatures have become more since.
+        // Its signatures may have become more since the run that brought them.
         self.fetch_side(peer, height).await?;
         Ok(self.check(height, before).await?)
     }

@@ -19,6 +19,7 @@ fn no_promise_is_broken_whatever_goes_wrong() {
     assert_eq!(met, FAULTS, "not everything went wrong: {:?}", report.faults);
     let saw = report.looked.values().filter(|looked| **looked > 0).count();
     assert_eq!(saw, PROMISES, "not every promise was looked at: {:?}", report.looked);
+    assert!(report.slowest_ms.keys().eq(["a cut heals", "another one leads"]), "not timed: {:?}", report.slowest_ms);
 }
 
 #[test]

@@ -14,6 +14,7 @@
 //! It is a package of its own so that it is compiled optimized, and the other tests are not.
 
 mod accidents;
+mod alone;
 mod bugs;
 pub mod chance;
 mod clients;

@@ -44,8 +44,7 @@ impl World {
     /// When there was an election.
     pub(super) fn nobody_is_unseated(&mut self) -> Result<(), String> {
         let count = self.servers.len() as u64;
-        // What the last accident set going ends first: an election, or that a slow disk gives way.
-        (0..CUT_FOR).try_for_each(|_| self.pass())?;
+        self.calm_down()?;
         let (term, leader) = (self.invariants.term(), self.invariants.leader().ok_or("availability: nobody leads")?);
         let follower = leader % count + 1;
         let from_all: Vec<_> = (1..=count).map(|other| (other, follower)).collect();
@@ -61,6 +60,11 @@ impl World {
             }
         }
         self.heal()
+    }
+
+    /// Lets end what the last accident set going: an election, or that a slow disk gives way.
+    pub(super) fn calm_down(&mut self) -> Result<(), String> {
+        (0..CUT_FOR).try_for_each(|_| self.pass())
     }
 }
 

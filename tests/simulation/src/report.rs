@@ -25,6 +25,8 @@ pub struct Report {
     pub blocks: u64,
     /// How much each promise was held against, by its name.
     pub looked: BTreeMap<String, u64>,
+    /// The longest that it took until something was well again, by its name, in simulated milliseconds.
+    pub slowest_ms: BTreeMap<String, u64>,
     /// A digest of everything that happened, in order.
     pub trace: u64,
     /// Which promise was broken, when, and by which seed.
@@ -43,6 +45,7 @@ impl Report {
             "acknowledged": self.acknowledged,
             "blocks": self.blocks,
             "looked": self.looked,
+            "slowest_ms": self.slowest_ms,
             "trace": self.trace,
             "broken": self.broken,
         })
@@ -65,6 +68,7 @@ impl Report {
             acknowledged: number("acknowledged")?,
             blocks: number("blocks")?,
             looked: counts("looked")?,
+            slowest_ms: counts("slowest_ms")?,
             trace: number("trace")?,
             broken: broken
                 .map(|one| Some((one.get(0)?.as_u64()?, one.get(1)?.as_str()?.to_owned())))
@@ -79,6 +83,9 @@ impl AddAssign for Report {
         self.seconds += other.seconds;
         for (counts, others) in [(&mut self.faults, other.faults), (&mut self.looked, other.looked)] {
             others.into_iter().for_each(|(name, count)| *counts.entry(name).or_default() += count);
+        }
+        for (name, ms) in other.slowest_ms {
+            self.slowest_ms.entry(name).and_modify(|slowest| *slowest = ms.max(*slowest)).or_insert(ms);
         }
         self.messages_lost += other.messages_lost;
         self.attempts += other.attempts;
@@ -96,6 +103,7 @@ impl fmt::Display for Report {
         let faults: Vec<String> = self.faults.iter().map(|(name, count)| format!("{count} x {name}")).collect();
         writeln!(f, "went wrong: {}; {messages_lost} messages lost", faults.join(", "))?;
         writeln!(f, "{acknowledged} records acknowledged in {attempts} attempts, {blocks} blocks sealed")?;
+        self.slowest_ms.iter().try_for_each(|(what, ms)| writeln!(f, "{what} after {ms} ms at the latest"))?;
         match broken.is_empty() {
             true => write!(f, "nothing lost, duplicated or forked; everybody came together again"),
             false => broken.iter().try_for_each(|(seed, what)| writeln!(f, "seed {seed}: {what}")),

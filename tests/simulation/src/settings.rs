@@ -2,6 +2,9 @@
 
 use bulla_consensus::{Clock, NodeId, Settings, Workers};
 
+/// The longest time that a server waits before it stands for election, as by default.
+pub const ELECTION_MS_MAX: u64 = 2_000;
+
 /// The settings of one of so many servers.
 pub fn settings(node_id: NodeId, servers: u64, clock: Clock, workers: Workers) -> Settings {
     Settings {
@@ -17,7 +20,7 @@ pub fn settings(node_id: NodeId, servers: u64, clock: Clock, workers: Workers) -
         submit_ms_max: 5_000,
         heartbeat_ms: 200,
         election_ms_min: 1_000,
-        election_ms_max: 2_000,
+        election_ms_max: ELECTION_MS_MAX,
         entry_bytes_max: 1 << 16,
         in_flight_entries_max: 4,
         append_entries_max: 16,

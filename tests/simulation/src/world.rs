@@ -97,14 +97,8 @@ impl World {
 
     /// Runs to the end.
     pub fn run(mut self) -> Report {
-        let healed = self.go_wrong().and_then(|()| self.heal());
-        let calm = healed.and_then(|()| if is_thorough(self.seed) { self.nobody_is_unseated() } else { Ok(()) });
-        let broken = calm.and_then(|()| self.most_go_on()).and_then(|()| self.heal()).and_then(|()| {
-            self.say("everything is looked at");
-            self.invariants.at_the_end(&self.servers, &mut self.clients.told)
-        });
-        if let Err(broken) = &broken {
-            self.broke(broken);
+        if let Err(broken) = self.go_through() {
+            self.broke(&broken);
         }
         let blocks = self.servers.iter().filter_map(|server| server.ledger()?.sealed_height()).max();
         Report {
@@ -118,6 +112,21 @@ impl World {
             trace: self.trace.finish(),
             ..self.report
         }
+    }
+
+    fn go_through(&mut self) -> Result<(), String> {
+        self.go_wrong()?;
+        self.heal()?;
+        if is_thorough(self.seed) {
+            self.nobody_is_unseated()?;
+        }
+        if is_timed(self.seed) {
+            self.one_at_a_time()?;
+        }
+        self.most_go_on()?;
+        self.heal()?;
+        self.say("everything is looked at");
+        self.invariants.at_the_end(&self.servers, &mut self.clients.told)
     }
 
     fn go_wrong(&mut self) -> Result<(), String> {
@@ -369,6 +378,11 @@ fn has_reader(seed: u64) -> bool {
 /// of eight, likewise.
 fn is_thorough(seed: u64) -> bool {
     seed % 8 == 1
+}
+
+/// Whether the run ends with accidents that are timed: in one of eight, likewise.
+fn is_timed(seed: u64) -> bool {
+    seed % 8 == 6
 }
 
 /// A server that the ledger has not.

@@ -1,0 +1,106 @@
+//! One accident alone, while all else is well: then it can be said how soon it must be over, and that it must be noticed.
+
+use super::TICK;
+use super::network::Link;
+use super::server::Server;
+use super::settings::ELECTION_MS_MAX;
+use super::world::World;
+use crate::disk::MemoryDisk;
+
+impl World {
+    /// Has each of them happen in turn, while clients ask.
+    ///
+    /// # Errors
+    /// When one takes too long, or nobody notices it.
+    pub(super) fn one_at_a_time(&mut self) -> Result<(), String> {
+        for accident in [Self::leader_is_killed, Self::leader_is_cut_off, Self::follower_loses_its_last_writes] {
+            self.calm_down()?;
+            let leader = self.invariants.leader().ok_or("availability: nobody leads, and all is well")?;
+            self.clients.busy = true;
+            accident(self, leader as usize - 1)?;
+            self.heal()?;
+        }
+        Ok(())
+    }
+
+    /// Another one leads within twice the longest election time; once more that time for each election that nobody wins.
+    fn leader_is_killed(&mut self, leader: usize) -> Result<(), String> {
+        let term = self.invariants.term();
+        self.say(&format!("node {} is killed while it leads", leader + 1));
+        self.servers[leader].kill();
+        let ms = self.time_until("another one leads", |world| world.invariants.term() > term)?;
+        self.starts_later(leader);
+        let elections = self.invariants.term().zip(term).map_or(0, |(now, before)| now - before);
+        self.took("another one leads", ms, (1 + elections) * ELECTION_MS_MAX)
+    }
+
+    /// Once it is reached again, it soon has all that the others recorded without it.
+    fn leader_is_cut_off(&mut self, leader: usize) -> Result<(), String> {
+        let node_id = leader as u64 + 1;
+        self.say(&format!("node {node_id} is cut off while it leads"));
+        for other in (1..=self.servers.len() as u64).filter(|other| *other != node_id) {
+            self.network.set_link(node_id, other, Link::Silent);
+            self.network.set_link(other, node_id, Link::Silent);
+        }
+        let (before, until) = (self.most_leaves(), self.tick + CUT_FOR_MAX);
+        self.time_until("the others record", |world| world.most_leaves() > before)?;
+        while self.most_leaves() <= before + MISSED_LEAVES && self.tick < until {
+            self.pass()?;
+        }
+        let missed = self.most_leaves();
+        self.say("the cut is over");
+        self.network.join();
+        let ms = self.time_until("a cut heals", |world| leaves(&world.servers[leader]) >= missed)?;
+        self.took("a cut heals", ms, HEALS_MS_MAX)
+    }
+
+    /// Its disk said that they were durable. What is left looks as after any crash, but the leader counts on more.
+    fn follower_loses_its_last_writes(&mut self, leader: usize) -> Result<(), String> {
+        let follower = (leader + 1) % self.servers.len();
+        let (kept, before) = (self.servers[follower].disk.contents(), leaves(&self.servers[follower]));
+        self.time_until("a follower gets a record", |world| leaves(&world.servers[follower]) > before)?;
+        (0..ANSWER_ARRIVES_IN).try_for_each(|_| self.pass())?;
+        self.say(&format!("node {} is killed, and its last writes are gone", follower + 1));
+        self.servers[follower].kill();
+        self.servers[follower].disk = MemoryDisk::new(kept);
+        self.invariants.lost_its_disk(follower as u64 + 1);
+        self.forgetful = Some((follower, false));
+        self.starts_later(follower);
+        self.time_until("lost writes are noticed, and made good", |world| world.forgetful.is_none()).map(drop)
+    }
+
+    /// Milliseconds that pass until something is so.
+    fn time_until(&mut self, what: &str, is_so: impl Fn(&World) -> bool) -> Result<u64, String> {
+        let began = self.tick;
+        while !is_so(self) {
+            if self.tick > began + PATIENCE {
+                return Err(format!("liveness: it never comes to this: {what}"));
+            }
+            self.pass()?;
+        }
+        Ok((self.tick - began) * TICK.as_millis() as u64)
+    }
+
+    fn took(&mut self, what: &str, ms: u64, ms_max: u64) -> Result<(), String> {
+        self.report.slowest_ms.insert(what.to_owned(), ms);
+        if ms <= ms_max { Ok(()) } else { Err(format!("soon: {what} after {ms} ms, not within {ms_max}")) }
+    }
+
+    fn most_leaves(&self) -> u64 {
+        self.servers.iter().map(leaves).max().unwrap_or(0)
+    }
+}
+
+fn leaves(server: &Server) -> u64 {
+    server.ledger().map_or(0, |ledger| ledger.size())
+}
+
+const HEALS_MS_MAX: u64 = 5_000;
+/// More than a table has.
+const MISSED_LEAVES: u64 = 50;
+/// Ticks: an only client spends most of them asking the server that is cut off.
+const CUT_FOR_MAX: u64 = 8_000;
+/// Ticks for a disk that is well, and a network that is.
+const ANSWER_ARRIVES_IN: u64 = 10;
+/// Ticks: two minutes.
+const PATIENCE: u64 = 24_000;

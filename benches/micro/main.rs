@@ -7,9 +7,10 @@ mod recording;
 mod states;
 mod stored;
 
+use bulla_benches::Spread;
 use bulla_sealing::{Frontier, leaf_hash};
 
-use self::cpu::{Spread, repeat};
+use self::cpu::repeat;
 
 const LEAVES: usize = 65_536;
 

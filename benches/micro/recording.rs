@@ -2,12 +2,12 @@
 
 use std::hint::black_box;
 
-use bulla_benches::{Workload, height_of};
+use bulla_benches::{Workload, height_of, spread};
 use bulla_ledger::{Facts, Place, ReferenceLedger, Transfer, decide};
 use bulla_node::{NodeOptions, found, identity_files};
 use bulla_storage::{Batch, Closing, Item, LogOp, Store, StoreOptions};
 
-use super::cpu::{RUNS, elapsed_ns, repeat, spread};
+use super::cpu::{RUNS, elapsed_ns, repeat};
 
 const ASSETS: u64 = 10_000;
 const BATCH: usize = 8_190;

@@ -1,10 +1,11 @@
 //! The state map: a block of 65,535 assets that changed hands, at some number of assets.
 
+use bulla_benches::spread;
 use bulla_ledger::{AssetId, PartyId, State, UniqueState};
 use bulla_sealing::{Hash, StateMap, state_changes, state_keys};
 use uuid::Uuid;
 
-use super::cpu::{RUNS, elapsed_ns, spread};
+use super::cpu::{RUNS, elapsed_ns};
 
 const CHANGES: u64 = 65_535;
 

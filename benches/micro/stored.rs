@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bulla_benches::{Workload, height_of};
+use bulla_benches::{Workload, height_of, spread};
 use bulla_client::Replay;
 use bulla_node::{Batch, BlockFiles, NoPeers, Node, NodeOptions, ReceiptAnswer, found, identity_files};
 use bulla_sealing::verify_receipt;
 use ed25519_dalek::{Signer, SigningKey};
 
-use super::cpu::{RUNS, elapsed_ns, repeat, spread};
+use super::cpu::{RUNS, elapsed_ns, repeat};
 
 const TRANSFERS: u64 = 600_000;
 const ASSETS: u64 = 100_000;

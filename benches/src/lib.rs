@@ -1,8 +1,12 @@
 //! Assets handed from party to party in turn, so that everybody's holdings are known beforehand.
 
+mod spread;
+
 use bulla_ledger::{AssetId, ClassId, PartyId, RecordId, Transfer};
 use bulla_node::{Answer, Item, Node};
 use uuid::Uuid;
+
+pub use spread::{Spread, spread};
 
 /// `assets` unique assets among as many parties; transfer number n moves asset n modulo `assets` on to the next party.
 #[derive(Debug, Clone, Copy)]

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use bulla_client::Stage;
 use bulla_tests::embedded::until;
-use bulla_tests::hostile::connect;
+use bulla_tests::hostile::{connect, post};
 use bulla_tests::processes::ProcessCluster;
 use futures::future::join_all;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -22,7 +22,7 @@ const HOARDERS: usize = 256;
 const TAKEN_MAX: u64 = (HOARDERS * BODY / 2) as u64;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn callers_who_would_take_all_memory_get_what_is_set_aside_and_it_is_free_when_they_are_gone() {
+async fn a_server_does_not_keep_all_that_hoarders_send_and_has_room_again_when_they_are_gone() {
     let mut cluster = ProcessCluster::prepare(PROGRAM, 1).await;
     cluster.reconfigure(|config| {
         (config.limits.bodies_bytes_max, config.limits.body_bytes_max) = (SET_ASIDE, BODY as u32);
@@ -48,8 +48,7 @@ async fn callers_who_would_take_all_memory_get_what_is_set_aside_and_it_is_free_
 /// Announces a body of `BODY` bytes, and sends these of it unless it is cut off.
 async fn send(server: SocketAddr, bytes: &[u8]) -> TcpStream {
     let mut stream = connect(server).await.expect("a connection");
-    let head = "POST /v1/transfers HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\n";
-    stream.write_all(format!("{head}content-length: {BODY}\r\n\r\n").as_bytes()).await.expect("a head has room");
+    stream.write_all(post(BODY).as_bytes()).await.expect("a head has room");
     let _refused = stream.write_all(bytes).await;
     stream
 }

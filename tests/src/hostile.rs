@@ -5,8 +5,10 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
+use futures::future::join_all;
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
+use tokio::task::JoinSet;
 
 /// What a hostile caller does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,6 +116,40 @@ impl Hostile {
     }
 }
 
+/// So many callers who are connected and say nothing. After every few hundred the server is `asked` something: who is answered
+/// came in after all before, so none of them still waits to be let in.
+///
+/// # Panics
+/// When one of them cannot connect.
+pub async fn gather(server: SocketAddr, callers: u32, asked: impl AsyncFn()) -> Vec<TcpStream> {
+    let mut crowd = Vec::new();
+    while crowd.len() < callers as usize {
+        let more = (callers as usize - crowd.len()).min(500);
+        let more = join_all((0..more).map(|_| connect(server))).await;
+        crowd.extend(more.into_iter().map(|caller| caller.expect("a connection")));
+        asked().await;
+    }
+    crowd
+}
+
+/// Has sixty callers who live from a server's patience call each of these, again and again, while what is returned is kept.
+pub fn pester(servers: &[SocketAddr]) -> JoinSet<()> {
+    let mut calls = JoinSet::new();
+    for hostile in PATIENT.repeat(HOSTILE_OF_A_KIND) {
+        for &server in servers {
+            let comes_in = BETWEEN_HOSTILE * calls.len() as u32;
+            calls.spawn(async move {
+                tokio::time::sleep(comes_in).await;
+                loop {
+                    hostile.call(server).await;
+                    tokio::time::sleep(BETWEEN_CALLS).await;
+                }
+            });
+        }
+    }
+    calls
+}
+
 /// From an address that no honest caller of a test has, where there is more than one address for this machine.
 pub async fn connect(server: SocketAddr) -> io::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
@@ -136,7 +172,8 @@ async fn again(server: &mut (impl AsyncWrite + Unpin), piece: &[u8], pause: Dura
     }
 }
 
-fn post(length: usize) -> String {
+/// The head of a request whose body is to have so many bytes.
+pub fn post(length: usize) -> String {
     format!("{POST}content-length: {length}\r\n\r\n")
 }
 
@@ -145,3 +182,12 @@ const POST: &str =
 
 /// Far less than any server waits, so that none of them is only silent.
 const BETWEEN_BYTES: Duration = Duration::from_millis(10);
+
+/// Others take as much processor time as they give, and here all share two.
+const PATIENT: [Hostile; 6] =
+    [Hostile::Silent, Hostile::SlowHead, Hostile::SlowBody, Hostile::HalfClosed, Hostile::Deaf, Hostile::Garbage];
+const HOSTILE_OF_A_KIND: usize = 10;
+/// They come in one after the other, as callers do.
+const BETWEEN_HOSTILE: Duration = Duration::from_millis(5);
+/// For those whose calls are soon over.
+const BETWEEN_CALLS: Duration = Duration::from_millis(100);

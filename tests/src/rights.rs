@@ -37,3 +37,13 @@ pub async fn own_mounts() -> Option<&'static [&'static str]> {
     skipped("this user may not mount a file system, not even one of its own");
     None
 }
+
+/// As many files as this process may have open, from now on; servers that it starts later may have as many.
+pub async fn most_files() -> u32 {
+    let limits = std::fs::read_to_string("/proc/self/limits").expect("Linux");
+    let line = limits.lines().find(|line| line.starts_with("Max open files")).expect("a limit");
+    let maximum = line.split_whitespace().nth(4).expect("soft, then hard");
+    let (me, limit) = (std::process::id().to_string(), format!("--nofile={maximum}:{maximum}"));
+    assert!(can(&["prlimit", "--pid", &me, &limit]).await, "up to the maximum everybody may");
+    maximum.parse().unwrap_or(u32::MAX)
+}

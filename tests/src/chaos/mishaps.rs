@@ -17,7 +17,7 @@ use super::fault::{ENOUGH, MANY};
 use super::load::Load;
 use super::site::Site;
 use crate::embedded::{PATIENCE, until, until_within};
-use crate::hostile::Hostile;
+use crate::hostile::pester;
 use crate::http::get;
 use crate::sweep;
 
@@ -205,32 +205,12 @@ impl Site {
     }
 
     pub(super) async fn hostile_callers(&self, load: &Load) {
-        let mut calls = JoinSet::new();
-        for hostile in PATIENT.repeat(HOSTILE_OF_A_KIND) {
-            for node in &self.cluster.config().nodes {
-                let server = node.http.to_string().parse().expect("a loopback address");
-                let comes_in = BETWEEN_HOSTILE * calls.len() as u32;
-                calls.spawn(async move {
-                    tokio::time::sleep(comes_in).await;
-                    loop {
-                        hostile.call(server).await;
-                        tokio::time::sleep(BETWEEN_CALLS).await;
-                    }
-                });
-            }
-        }
+        let servers = self.cluster.config().nodes.iter().map(|node| node.http.to_string().parse());
+        let _calls = pester(&servers.collect::<Result<Vec<_>, _>>().expect("loopback addresses"));
         load.goes_on(MANY).await;
     }
 }
 
-/// Those who live from a server's patience. Others take as much processor time as they give, and here all share two.
-const PATIENT: [Hostile; 6] =
-    [Hostile::Silent, Hostile::SlowHead, Hostile::SlowBody, Hostile::HalfClosed, Hostile::Deaf, Hostile::Garbage];
-const HOSTILE_OF_A_KIND: usize = 10;
-/// They come in one after the other, as callers do.
-const BETWEEN_HOSTILE: Duration = Duration::from_millis(5);
-/// For those whose calls are soon over.
-const BETWEEN_CALLS: Duration = Duration::from_millis(100);
 /// To fetch and fold in one block, and those that are made meanwhile.
 const BLOCK_TIME_MAX: Duration = Duration::from_millis(300);
 /// For each fsync of a leader, so that the steps of a change are apart.

@@ -54,6 +54,14 @@ async fn so_many_transfers_are_sent_and_a_server_comes_back_with_its_disk_and_wi
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_only_server_comes_back_with_its_disk_alone() {
+    let here = ProcessCluster::prepare(PROGRAM, 1).await;
+    let arguments = "bench --nodes 1 --transfers 100 --batch 10 --assets 1024 --parties 100 --comeback";
+    let words = here.succeed(&arguments.split(' ').collect::<Vec<_>>()).await;
+    assert!(words.contains("a server that was stopped has all") && !words.contains("empty disk"), "{words}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_ledger_that_runs_is_measured_with_units_in_json() {
     let cluster = ProcessCluster::start(PROGRAM, 1).await;
     let home = tempfile::tempdir().unwrap();

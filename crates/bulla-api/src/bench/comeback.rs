@@ -14,11 +14,12 @@ pub(crate) struct Comeback {
     leaves: u64,
     /// From its start until it answers and has all that was sealed.
     with_disk: Duration,
-    without_disk: Duration,
+    /// Only where two others go on meanwhile.
+    without_disk: Option<Duration>,
 }
 
 impl Comeback {
-    /// Stops a server and starts it again, then once more with an empty disk.
+    /// Stops a server and starts it again, then once more with an empty disk if the others can fill that.
     ///
     /// # Errors
     /// When it does not come back.
@@ -26,36 +27,38 @@ impl Comeback {
         let view = cluster.client()?.cluster().await?;
         cluster.stop(at);
         let with_disk = start(cluster, at, view.sealed_height).await?;
-        cluster.stop(at);
-        cluster.replace_disk(at)?;
-        let without_disk = start(cluster, at, view.sealed_height).await?;
+        let mut without_disk = None;
+        if cluster.len() >= 3 {
+            cluster.stop(at);
+            cluster.replace_disk(at)?;
+            without_disk = Some(start(cluster, at, view.sealed_height).await?);
+        }
         Ok(Comeback { leaves: view.recorded_size, with_disk, without_disk })
     }
 
-    /// Leaves a second that it took over from the others.
-    fn caught_up_per_s(&self) -> f64 {
-        self.leaves as f64 / self.without_disk.as_secs_f64()
+    /// Leaves a second, for one that took all of them over in that time.
+    fn per_s(&self, time: Duration) -> f64 {
+        self.leaves as f64 / time.as_secs_f64()
     }
 
     pub(crate) fn to_json(&self) -> Value {
         json!({
             "leaves": self.leaves,
             "started_ms": self.with_disk.as_millis() as u64,
-            "caught_up_ms": self.without_disk.as_millis() as u64,
-            "caught_up_per_s": self.caught_up_per_s().round(),
+            "caught_up_ms": self.without_disk.map(|time| time.as_millis() as u64),
+            "caught_up_per_s": self.without_disk.map(|time| self.per_s(time).round()),
         })
     }
 
     /// As people read it, beside how many a second were recorded.
     pub(crate) fn words(&self, recorded_per_s: f64) -> String {
-        format!(
-            "a server that was stopped has all {} records after {:.1} s; with an empty disk after {:.1} s, {:.1} times as fast \
-             as they were recorded",
-            self.leaves,
-            self.with_disk.as_secs_f64(),
-            self.without_disk.as_secs_f64(),
-            self.caught_up_per_s() / recorded_per_s
-        )
+        let (leaves, started_s) = (self.leaves, self.with_disk.as_secs_f64());
+        let mut words = format!("a server that was stopped has all {leaves} records after {started_s:.1} s");
+        words.extend(self.without_disk.map(|time| {
+            let (seconds, times) = (time.as_secs_f64(), self.per_s(time) / recorded_per_s);
+            format!("; with an empty disk after {seconds:.1} s, {times:.1} times as fast as they were recorded")
+        }));
+        words
     }
 }
 

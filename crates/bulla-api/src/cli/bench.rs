@@ -91,7 +91,7 @@ pub(crate) struct Bench {
     /// Fail when a server ever takes more memory than so many MiB
     #[arg(long, value_name = "MIB")]
     memory_max: Option<u64>,
-    /// Afterwards stop a server and start it again, then once more with an empty disk: how long until it has everything?
+    /// Afterwards stop a server and start it again, then, of three or more, once more with an empty disk: how long until it has everything?
     #[arg(long)]
     comeback: bool,
     /// Write a page with charts, too: transfers each second, and how long they took
@@ -104,8 +104,8 @@ pub(crate) struct Bench {
 
 impl Bench {
     pub(crate) async fn run(self, servers: &Servers, printer: &Printer) -> Result<Exit, Failure> {
-        if self.comeback && self.nodes < 3 {
-            return Err(Failure::could_not("--comeback needs three servers: two that go on, and one that comes back"));
+        if self.comeback && self.embedded && self.nodes == 1 {
+            return Err(Failure::could_not("--comeback stops a process: leave out --embedded, or give more --nodes"));
         }
         if self.callers + self.singles > self.assets {
             return Err(Failure::could_not("every caller needs an asset of its own: give more --assets"));

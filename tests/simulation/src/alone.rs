@@ -13,7 +13,7 @@ impl World {
     /// # Errors
     /// When one takes too long, or nobody notices it.
     pub(super) fn one_at_a_time(&mut self) -> Result<(), String> {
-        for accident in [Self::leader_is_killed, Self::leader_is_cut_off, Self::follower_loses_its_last_writes] {
+        for accident in [Self::leader_is_killed, Self::network_is_cut, Self::follower_loses_its_last_writes] {
             self.calm_down()?;
             let leader = self.invariants.leader().ok_or("availability: nobody leads, and all is well")?;
             self.clients.busy = true;
@@ -34,23 +34,27 @@ impl World {
         self.took("another one leads", ms, (1 + elections) * ELECTION_MS_MAX)
     }
 
-    /// Once it is reached again, it soon has all that the others recorded without it.
-    fn leader_is_cut_off(&mut self, leader: usize) -> Result<(), String> {
-        let node_id = leader as u64 + 1;
-        self.say(&format!("node {node_id} is cut off while it leads"));
-        for other in (1..=self.servers.len() as u64).filter(|other| *other != node_id) {
-            self.network.set_link(node_id, other, Link::Silent);
-            self.network.set_link(other, node_id, Link::Silent);
-        }
+    /// Between the leader and all others, or between it and one. Once that is over, every server soon has all
+    /// that was recorded meanwhile.
+    fn network_is_cut(&mut self, leader: usize) -> Result<(), String> {
+        let (leader, count) = (leader as u64 + 1, self.servers.len() as u64);
+        let others = (1..=count).filter(|other| *other != leader);
+        let both_ways = |other| [(leader, other), (other, leader)];
+        let cut: Vec<_> = match self.seed % 3 {
+            0 | 1 => others.flat_map(both_ways).collect(),
+            _ => both_ways(leader % count + 1).into(),
+        };
+        self.say(&format!("nothing arrives on the ways {cut:?}"));
+        cut.iter().for_each(|(from, to)| self.network.set_link(*from, *to, Link::Silent));
         let (before, until) = (self.most_leaves(), self.tick + CUT_FOR_MAX);
-        self.time_until("the others record", |world| world.most_leaves() > before)?;
+        self.time_until("most servers record", |world| world.most_leaves() > before)?;
         while self.most_leaves() <= before + MISSED_LEAVES && self.tick < until {
             self.pass()?;
         }
         let missed = self.most_leaves();
         self.say("the cut is over");
         self.network.join();
-        let ms = self.time_until("a cut heals", |world| leaves(&world.servers[leader]) >= missed)?;
+        let ms = self.time_until("a cut heals", |world| world.servers.iter().all(|server| leaves(server) >= missed))?;
         self.took("a cut heals", ms, HEALS_MS_MAX)
     }
 

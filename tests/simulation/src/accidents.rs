@@ -116,7 +116,7 @@ impl World {
                 match self.copies.remove(&place) {
                     Some(copy) => {
                         self.servers[place].disk = MemoryDisk::new(copy);
-                        self.forgets(place, other);
+                        self.forgets_beside(place, other);
                     }
                     None => drop(self.copies.insert(place, self.servers[place].disk.contents())),
                 }
@@ -132,16 +132,21 @@ impl World {
                 if self.chance.below(3) > 0 {
                     self.servers[place].take_place();
                 }
-                self.forgets(place, other);
+                self.forgets_beside(place, other);
                 self.starts_later(place);
             }
         }
     }
 
-    /// What one server has forgotten is the more dangerous the fewer others remember it.
-    fn forgets(&mut self, place: usize, other: usize) {
+    /// A server has lost some of what it had, and that must be noticed.
+    pub(super) fn forgets(&mut self, place: usize) {
         self.invariants.lost_its_disk(self.servers[place].node_id());
         self.forgetful = Some((place, false));
+    }
+
+    /// What one server has forgotten is the more dangerous the fewer others remember it.
+    fn forgets_beside(&mut self, place: usize, other: usize) {
+        self.forgets(place);
         if self.chance.below(2) == 0 {
             self.servers[other].cut_power(&mut self.chance);
             self.starts_later(other);

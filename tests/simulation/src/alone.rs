@@ -34,18 +34,22 @@ impl World {
         self.took("another one leads", ms, (1 + elections) * ELECTION_MS_MAX)
     }
 
-    /// Between the leader and all others, or between it and one. Once that is over, every server soon has all
-    /// that was recorded meanwhile.
+    /// Between the leader and all others, between it and one, or only on the ways from it. Once that is over, every server soon
+    /// has all that was recorded meanwhile.
+    ///
+    /// Across a cut one way a server is told to fetch blocks, and asks for them. Were that request lost for good while later ones
+    /// on its connection arrive, it would wait for its answer in vain; no TCP connection does that.
     fn network_is_cut(&mut self, leader: usize) -> Result<(), String> {
         let (leader, count) = (leader as u64 + 1, self.servers.len() as u64);
         let others = (1..=count).filter(|other| *other != leader);
         let both_ways = |other| [(leader, other), (other, leader)];
-        let cut: Vec<_> = match self.seed % 3 {
-            0 | 1 => others.flat_map(both_ways).collect(),
-            _ => both_ways(leader % count + 1).into(),
+        let (link, cut): (_, Vec<_>) = match self.seed % 3 {
+            0 => (Link::Stalled, others.map(|other| (leader, other)).collect()),
+            1 => (Link::Silent, others.flat_map(both_ways).collect()),
+            _ => (Link::Silent, both_ways(leader % count + 1).into()),
         };
         self.say(&format!("nothing arrives on the ways {cut:?}"));
-        cut.iter().for_each(|(from, to)| self.network.set_link(*from, *to, Link::Silent));
+        cut.iter().for_each(|(from, to)| self.network.set_link(*from, *to, link));
         let (before, until) = (self.most_leaves(), self.tick + CUT_FOR_MAX);
         self.time_until("most servers record", |world| world.most_leaves() > before)?;
         while self.most_leaves() <= before + MISSED_LEAVES && self.tick < until {
@@ -67,14 +71,13 @@ impl World {
         self.say(&format!("node {} is killed, and its last writes are gone", follower + 1));
         self.servers[follower].kill();
         self.servers[follower].disk = MemoryDisk::new(kept);
-        self.invariants.lost_its_disk(follower as u64 + 1);
-        self.forgetful = Some((follower, false));
+        self.forgets(follower);
         self.starts_later(follower);
         self.time_until("lost writes are noticed, and made good", |world| world.forgetful.is_none()).map(drop)
     }
 
     /// Milliseconds that pass until something is so.
-    fn time_until(&mut self, what: &str, is_so: impl Fn(&World) -> bool) -> Result<u64, String> {
+    pub(super) fn time_until(&mut self, what: &str, is_so: impl Fn(&World) -> bool) -> Result<u64, String> {
         let began = self.tick;
         while !is_so(self) {
             if self.tick > began + PATIENCE {
@@ -106,5 +109,5 @@ const MISSED_LEAVES: u64 = 50;
 const CUT_FOR_MAX: u64 = 8_000;
 /// Ticks for a disk that is well, and a network that is.
 const ANSWER_ARRIVES_IN: u64 = 10;
-/// Ticks: two minutes.
-const PATIENCE: u64 = 24_000;
+/// Ticks: a client may ask the wrong server some times, for 5 s each.
+const PATIENCE: u64 = 20_000;

@@ -26,15 +26,10 @@ impl World {
             }
         }
         self.say(&format!("node {leader} reaches only node {bridge}, and nobody reaches {lost:?}"));
-        let (acknowledged, until) = (self.clients.told.acknowledged.len(), self.tick + GOES_ON_IN);
+        let before = self.clients.told.acknowledged.len();
         self.clients.busy = true;
-        while self.clients.told.acknowledged.len() == acknowledged {
-            if self.tick > until {
-                return Err("availability: most servers reach each other, and record nothing".to_owned());
-            }
-            self.pass()?;
-        }
-        Ok(())
+        let record = |world: &World| world.clients.told.acknowledged.len() > before;
+        self.time_until("most servers, which reach each other, record", record).map(drop)
     }
 
     /// Cuts a follower off in each of the three ways, for ten election times: the leader leads on in its term, also when that
@@ -69,6 +64,3 @@ impl World {
 }
 
 const CUT_FOR: u64 = 4_000;
-
-/// Ticks within which they record: a client may ask the wrong server some times, for 5 s each.
-const GOES_ON_IN: u64 = 20_000;

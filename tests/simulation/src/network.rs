@@ -50,6 +50,8 @@ pub enum Link {
     Silent,
     /// Nothing arrives, and the sender learns of it.
     Refusing,
+    /// Nothing arrives until it is open again, and then all that somebody still waits for: TCP sends it again.
+    Stalled,
 }
 
 /// How good the network is at the moment.
@@ -69,6 +71,8 @@ pub struct Network {
     answered: Arc<Mutex<Vec<Reply>>>,
     /// Calls that nobody will answer. Their callers would notice if these were dropped.
     silenced: Vec<Answered>,
+    /// What met a link that is [`Link::Stalled`].
+    stalled: (Vec<Call>, Vec<Reply>),
     /// By the tick in which it arrives, and in the order in which it was sent.
     under_way: BTreeMap<(u64, u64), Arrival>,
     sent: u64,
@@ -86,6 +90,7 @@ impl Network {
             called: Arc::default(),
             answered: Arc::default(),
             silenced: Vec::new(),
+            stalled: Default::default(),
             under_way: BTreeMap::new(),
             sent: 0,
             last: BTreeMap::new(),
@@ -117,6 +122,9 @@ impl Network {
     /// Opens all links.
     pub fn join(&mut self) {
         self.links.clear();
+        let (calls, replies) = std::mem::take(&mut self.stalled);
+        self.called.lock().expect(NO_PANIC).splice(..0, calls.into_iter().filter(|call| !call.answer.is_closed()));
+        self.answered.lock().expect(NO_PANIC).splice(..0, replies);
     }
 
     /// Takes what the servers have sent during this tick.
@@ -134,6 +142,7 @@ impl Network {
                         self.send(tick, (from, to, 1 + lane as u8), repeated);
                     }
                 }
+                Link::Stalled => self.stalled.0.push(call),
                 link => self.lose(tick, link, from, call.answer),
             }
         }
@@ -141,6 +150,7 @@ impl Network {
         for Reply { from, to, answer, bytes } in answered {
             match self.fate(from, to) {
                 Link::Open => self.send(tick, (from, to, ANY_LANE), Arrival::Answer { answer, bytes: Ok(bytes) }),
+                Link::Stalled => self.stalled.1.push(Reply { from, to, answer, bytes }),
                 link => self.lose(tick, link, to, answer),
             }
         }

@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::TICK;
 use super::faults::Fault;
 use super::network::{Link, Quality};
-use super::world::{HOUR_US, World, at, is_newer};
+use super::world::{HOUR_US, World, at, is_newer, is_stormy};
 use crate::disk::{MemoryDisk, Trouble};
 
 /// What passes.
@@ -103,7 +103,7 @@ impl World {
             Fault::Weather => {
                 self.network.quality = Quality {
                     ticks_max: [1, 4, 20, 60][self.chance.below(4)],
-                    lost: [0, 0, 10, 100][self.chance.below(4)],
+                    lost: [0, 0, 10, if is_stormy(self.seed) { 300 } else { 100 }][self.chance.below(4)],
                     repeated: [0, 0, 50][self.chance.below(3)],
                 };
             }

@@ -385,6 +385,11 @@ fn is_timed(seed: u64) -> bool {
     seed % 8 == 6
 }
 
+/// Whether three messages of ten may be lost, and not only one: in one run of sixteen, likewise.
+pub(super) fn is_stormy(seed: u64) -> bool {
+    seed % 16 == 8
+}
+
 /// A server that the ledger has not.
 fn spare(founders: &[Identity]) -> Identity {
     let number = founders.len() as u8 + 1;

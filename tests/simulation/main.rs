@@ -64,5 +64,5 @@ fn bugs_of_the_log_break_a_promise_of_raft_before_one_of_the_ledger() {
 
 const SEEDS: u64 = 60;
 const FAULTS: usize = 18;
-const PROMISES: usize = 11;
+const PROMISES: usize = 14;
 const SEEDS_TO_FIND: u64 = 40;

@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use bulla_sealing::Attestation;
 use bulla_storage::Store;
 use bytes::Bytes;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 
+use crate::command::{self, Content};
 use crate::member::Member;
 use crate::transport::NodeId;
-use crate::types::LogId;
+use crate::types::{LogId, Payload};
 use crate::wire;
 
 /// Names an entry of the log.
@@ -76,6 +78,15 @@ pub fn voters(member: &Member) -> Vec<BTreeSet<NodeId>> {
 pub fn entries(store: &Store, range: Range<u64>) -> Option<Vec<(EntryId, Bytes)>> {
     let entries = store.raft_log().read(range, usize::MAX).ok()?.into_iter();
     entries.map(|(_, bytes)| Some((id(wire::decode_entry(bytes.clone()).ok()?.log_id), bytes))).collect()
+}
+
+/// The attestation that the bytes of an entry bring, if they bring one, and the height that it is of.
+pub fn attestation(entry: Bytes) -> Option<(u64, Attestation)> {
+    let Payload::Normal(command) = wire::decode_entry(entry).ok()?.payload else { return None };
+    match command::read(&command.0).ok()? {
+        Content::Attest { height, attestation } => Some((height, attestation)),
+        _ => None,
+    }
 }
 
 fn id(log_id: LogId) -> EntryId {

@@ -1,19 +1,23 @@
 //! What must be true whatever happens: a file for each promise.
 
 mod acknowledged;
+mod conservation;
 mod erased;
 mod one_history;
 mod one_holder;
 mod one_leader;
 mod order;
+mod plain;
 mod raft;
 mod receipts;
 mod sealed_by_all;
+mod signed_once;
 mod whole;
 
 use std::collections::BTreeMap;
 
 use bulla_consensus::{Lane, NodeId};
+use bulla_storage::{Ledger, StorageError};
 
 use super::clients::Told;
 use super::server::Server;
@@ -27,10 +31,12 @@ pub struct Invariants {
     acknowledged: acknowledged::Acknowledged,
     one_history: one_history::OneHistory,
     one_leader: one_leader::OneLeader,
+    plain: plain::Plain,
     raft: raft::Raft,
     /// The first of Raft's own promises that was broken. The run goes on, to show what that does to the ledger's.
     pub broken_in_raft: Option<String>,
     sealed_by_all: sealed_by_all::SealedByAll,
+    signed_once: signed_once::SignedOnce,
     whole: whole::Whole,
     /// How much each of them has looked at: one that saw nothing holds nothing.
     pub looked: BTreeMap<&'static str, u64>,
@@ -63,7 +69,27 @@ impl Invariants {
         self.held("one history", |all| all.one_history.look(servers))?;
         self.held("sealed by all", |all| all.sealed_by_all.look(servers))?;
         self.held("whole", |all| all.whole.look(servers))?;
-        self.held("acknowledged", |all| all.acknowledged.look(servers, told))
+        self.held("acknowledged", |all| all.acknowledged.look(servers, told))?;
+        for (height, attestation) in self.raft.new_attestations() {
+            self.held("signed once", |all| all.signed_once.look(height, attestation))?;
+        }
+        for ledger in servers.iter().filter_map(Server::ledger) {
+            if ledger.size() > self.plain.size {
+                // One that cannot be read now is looked at in the end.
+                self.by_the_rules(ledger).unwrap_or(Ok(()))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Holds a ledger that is as long as any other against the plain one.
+    fn by_the_rules(&mut self, ledger: &Ledger) -> Result<Result<(), String>, StorageError> {
+        let looked = [
+            ("at most once", self.plain.follow(ledger)?),
+            ("one holder", one_holder::check(&self.plain.ledger, ledger)?),
+            ("conservation", conservation::check(&self.plain.ledger, ledger)?),
+        ];
+        Ok(looked.into_iter().try_for_each(|(promise, looked)| self.held(promise, |_| looked)))
     }
 
     /// Looks at a server that was started.
@@ -89,7 +115,8 @@ impl Invariants {
             let verified = ledger.verify_all(&mut |_| {});
             verified.map_err(|error| format!("the ledger of node {} does not verify: {error}", server.node_id()))?;
             acknowledged::check_all(ledger, told)?;
-            self.held("one holder", |_| one_holder::check(ledger))?;
+            self.plain = plain::Plain::default();
+            self.by_the_rules(ledger).map_err(|error| error.to_string())??;
             self.held("receipts", |_| receipts::check(server, told))?;
             self.held("erased", |_| erased::check(server, told))?;
         }

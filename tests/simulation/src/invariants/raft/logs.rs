@@ -13,6 +13,8 @@ pub struct Logs {
     entries: BTreeMap<EntryId, Entry>,
     /// The term of each entry of each server, as it was seen last.
     terms: BTreeMap<NodeId, BTreeMap<u64, u64>>,
+    /// Entries that were seen for the first time, until somebody takes them.
+    pub new: Vec<Bytes>,
 }
 
 struct Entry {
@@ -50,6 +52,9 @@ impl Logs {
             if entry.bytes != bytes || (after_term.is_some() && entry.after_term != after_term) {
                 let others = &entry.held_by;
                 return Err(format!("log matching: node {node_id} has another log up to {id:?} than {others:?}"));
+            }
+            if entry.held_by.is_empty() {
+                self.new.push(bytes);
             }
             entry.held_by.insert(node_id);
         }

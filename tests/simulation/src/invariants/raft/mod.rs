@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 
 use bulla_consensus::NodeId;
 use bulla_consensus::inside::{self, RaftState};
+use bulla_sealing::Attestation;
 
 use super::Looked;
 use crate::server::Server;
@@ -56,6 +57,11 @@ impl Raft {
             }
         }
         Ok(steps)
+    }
+
+    /// Those that came into a log since this was asked last, and the heights that they are of.
+    pub fn new_attestations(&mut self) -> Vec<(u64, Attestation)> {
+        self.logs.new.drain(..).filter_map(inside::attestation).collect()
     }
 
     /// What was only in the memory of a server is gone.

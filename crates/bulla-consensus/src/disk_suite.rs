@@ -3,11 +3,17 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bytes::Bytes;
+use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::command::{self, Content};
 use crate::event::Event;
 use crate::local::LocalNetwork;
-use crate::trio::{MINUTE, enroll, start_all};
+use crate::planted::Bug;
+use crate::trio::{MINUTE, enroll, start_all, start_all_with, until};
+use crate::types::Payload;
+use crate::wire;
 
 #[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_hangs_has_another_server_lead_and_recording_goes_on() {
@@ -88,4 +94,26 @@ async fn a_server_one_of_whose_tasks_panics_stops_and_another_one_leads() {
     let recorded = async { while enroll(asked, 1).await.is_err() {} };
     timeout(MINUTE, recorded).await.expect("recording goes on");
     assert_ne!(asked.engine.leader(), Some(leader));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_meets_a_bug_in_an_entry_stops_and_names_it_and_the_others_go_on() {
+    let (servers, _) = start_all_with(Some(Bug::ApplyPanics), &LocalNetwork::default(), 400).await;
+    let (broken, asked) = (&servers[0].node, &servers[1].node);
+    for number in 1..=2 {
+        let recorded = async { while enroll(asked, number).await.is_err() {} };
+        timeout(MINUTE, recorded).await.expect("recording goes on");
+        timeout(MINUTE, broken.stopped()).await.expect("it stops");
+    }
+    let metrics = broken.engine.raft.metrics();
+    until("Raft has ended", || metrics.borrow_watched().running_state.is_err()).await;
+    let why = metrics.borrow_watched().running_state.clone().unwrap_err().to_string();
+    let brings_requests = |(_, entry): &(_, Bytes)| match wire::decode_entry(entry.clone()).unwrap().payload {
+        Payload::Normal(command) => matches!(command::read(&command.0), Ok(Content::Requests { .. })),
+        _ => false,
+    };
+    let log = broken.engine.store.raft_log();
+    let range = log.state().first.unwrap()..log.state().last.unwrap() + 1;
+    let (index, _) = log.read(range, usize::MAX).unwrap().into_iter().find(brings_requests).unwrap();
+    assert!(why.contains(&format!("applying entry {index} of term")), "{why}");
 }

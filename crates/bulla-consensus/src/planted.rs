@@ -28,6 +28,8 @@ pub enum Bug {
     SealsWithMajority,
     /// A snapshot does not bring the record ids that are spent.
     SnapshotWithoutIds,
+    /// Applying requests panics on the first server. That breaks no promise: it stops, and the others go on.
+    ApplyPanics,
 }
 
 /// Signs a closed table as it stands in memory, if it is not stored yet.

@@ -100,7 +100,9 @@ impl StateMachine {
         // all of them rather than letting them part.
         match command::read(&command.0)? {
             Content::Requests { time_us, mut batches } => {
-                if self.workers.have(Bug::OwnOrder) && self.store.identity().node_id == 1 {
+                let first_has = |bug| self.workers.have(bug) && self.store.identity().node_id == 1;
+                assert!(!first_has(Bug::ApplyPanics), "a planted bug");
+                if first_has(Bug::OwnOrder) {
                     batches.reverse();
                 }
                 let answers = self.store.ledger().apply_requests(time_us, &batches);
@@ -391,12 +393,6 @@ mod tests {
         // Nobody else has this ledger, so the server stops.
         door.enter(QuarantineReason::Damaged { what: "a row".into() });
         assert!(applied.now_or_never().expect("it waits no more").is_err());
-    }
-
-    #[test]
-    fn an_entry_that_meets_a_bug_is_named() {
-        let stopped = or_stop(wire::log_id(3, 7), || panic!("a bug"));
-        assert!(stopped.unwrap_err().to_string().contains("entry 7 of term 3"));
     }
 
     #[test]

@@ -15,6 +15,7 @@ use uuid::Uuid;
 use crate::blocks_suite::settings;
 use crate::consensus::Consensus;
 use crate::local::LocalNetwork;
+use crate::planted::Bug;
 use crate::submit_error::SubmitError;
 use crate::transport::NodeId;
 use crate::workers::Workers;
@@ -30,15 +31,24 @@ pub(crate) struct Server {
 
 /// All of them, and who leads.
 pub(crate) async fn start_all(network: &LocalNetwork, election_ms_min: u64) -> (Vec<Server>, NodeId) {
+    start_all_with(None, network, election_ms_min).await
+}
+
+/// The same with a bug that is planted.
+pub(crate) async fn start_all_with(
+    bug: Option<Bug>,
+    network: &LocalNetwork,
+    election_ms_min: u64,
+) -> (Vec<Server>, NodeId) {
     let mut servers = Vec::new();
     for node_id in 1..=SERVERS {
-        servers.push(start(node_id, network, election_ms_min).await);
+        servers.push(start(node_id, bug, network, election_ms_min).await);
     }
     let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
     (servers, leader)
 }
 
-async fn start(node_id: NodeId, network: &LocalNetwork, election_ms_min: u64) -> Server {
+async fn start(node_id: NodeId, bug: Option<Bug>, network: &LocalNetwork, election_ms_min: u64) -> Server {
     let key = |seed: NodeId| SigningKey::from_bytes(&[seed as u8; 32]);
     let node = |id| ConfigNode { name: format!("node-{id}"), public_key: key(id).verifying_key().to_bytes() };
     let log_key = key(9).verifying_key().to_bytes();
@@ -59,10 +69,8 @@ async fn start(node_id: NodeId, network: &LocalNetwork, election_ms_min: u64) ->
     (settings.election_ms_min, settings.election_ms_max) = (election_ms_min, 2 * election_ms_min);
     settings.heartbeat_ms = election_ms_min / 4;
     settings.table_age_ms_max = 200;
-    settings.workers = Workers::Simulated {
-        disk_time: Arc::new(move || Duration::from_millis(takes.load(Ordering::Relaxed))),
-        bug: None,
-    };
+    settings.workers =
+        Workers::Simulated { disk_time: Arc::new(move || Duration::from_millis(takes.load(Ordering::Relaxed))), bug };
     let node = Consensus::start(settings, store, network.transport(node_id)).await.unwrap();
     network.attach(node_id, Arc::new(node.clone()));
     Server { node, disk_ms, _directory: directory }

@@ -45,15 +45,6 @@ struct Ahead {
     runs_from: u64,
 }
 
-impl Ahead {
-    /// From now on; tells how it was until now.
-    fn no_run_below(&mut self, height: u64) -> u64 {
-        let before = self.runs_from;
-        self.runs_from = before.max(height);
-        before
-    }
-}
-
 impl<'a> Fetcher<'a> {
     pub(crate) fn new(transport: &'a dyn Transport, part: Part, upto_height: u64) -> Fetcher<'a> {
         Fetcher { transport, part, upto_height, ahead: Mutex::default() }
@@ -64,7 +55,8 @@ impl<'a> Fetcher<'a> {
         if let Some(part) = self.ahead_of(from, |ahead| ahead.parts.remove(&height)) {
             return Ok(part);
         }
-        let in_a_run = self.ahead_of(from, |ahead| height >= ahead.no_run_below(height + 1));
+        let in_a_run = self.ahead_of(from, |ahead| height >= ahead.runs_from);
+        self.no_run_below(from, height + 1);
         let mut run = if in_a_run { self.run(from, height).await? } else { Vec::new() }.into_iter();
         let Some(first) = run.next() else { return self.alone(from, height).await };
         let runs_from = height + 1 + run.len() as u64;
@@ -80,9 +72,14 @@ impl<'a> Fetcher<'a> {
     async fn alone(&self, from: NodeId, height: u64) -> Result<Vec<u8>, PullError> {
         let part = fetch_whole(self.transport, from, height, self.part).await?;
         // After a long one the next is most likely long as well, and the peer would make it only to find that out.
-        let runs_from = height + if part.len() > PIECE_BYTES as usize { 2 } else { 1 };
-        self.ahead_of(from, |ahead| ahead.no_run_below(runs_from));
+        if part.len() > PIECE_BYTES as usize {
+            self.no_run_below(from, height + 2);
+        }
         Ok(part)
+    }
+
+    fn no_run_below(&self, from: NodeId, height: u64) {
+        self.ahead_of(from, |ahead| ahead.runs_from = ahead.runs_from.max(height));
     }
 
     fn ahead_of<T>(&self, from: NodeId, with: impl FnOnce(&mut Ahead) -> T) -> T {

@@ -13,10 +13,9 @@ use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
 use crate::failure::Failure;
+use crate::pause::pause;
 use crate::{ClientError, ClientOptions, Problem, https};
 
-const PAUSE_MIN: Duration = Duration::from_millis(50);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// A server that is there answers at once, and one that lets every packet drop would take as long as the whole attempt.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 /// How long an answer may take before the server is asked whether it lives at all.
@@ -179,7 +178,7 @@ impl Exchange {
             }
             match failure {
                 Failure::Passing(_, after) if attempt < self.attempts_max => {
-                    tokio::time::sleep(self.pause(attempt, after)).await;
+                    tokio::time::sleep(pause(attempt, self.endpoints.len(), after)).await;
                 }
                 Failure::Passing(error, _) | Failure::Final(error) => return Err(Unanswered { error, may_be_done }),
             }
@@ -248,20 +247,6 @@ impl Exchange {
                 }
             }
         }
-    }
-
-    /// No pause before another server is tried for the first time; after that twice as long each
-    /// round, at random below that, so that many clients do not come back at the same moment; and never before `after`, unless
-    /// that is longer than any pause.
-    fn pause(&self, attempt: u32, after: Option<Duration>) -> Duration {
-        let round = attempt / u32::try_from(self.endpoints.len()).unwrap_or(u32::MAX);
-        if round == 0 {
-            return Duration::ZERO;
-        }
-        let longest = PAUSE_MIN.saturating_mul(1 << round.min(10)).min(PAUSE_MAX);
-        let random = getrandom::u32().unwrap_or(u32::MAX);
-        let own = longest.mul_f64(0.5 + 0.5 * f64::from(random) / f64::from(u32::MAX));
-        own.saturating_add(after.unwrap_or_default()).min(PAUSE_MAX)
     }
 }
 

@@ -16,6 +16,7 @@ mod exchange;
 mod failure;
 mod https;
 mod named;
+mod pause;
 mod problem;
 mod quantity;
 mod record_leaf;

@@ -238,7 +238,9 @@ mod tests {
 
     #[test]
     fn each_lane_has_the_hash_of_its_own_message() {
-        for count in [0, fewest() - 1, fewest(), LANES, LANES + fewest() - 1, 2 * LANES + fewest()] {
+        // Miri takes seconds for each, and has those at which something else is done.
+        let edges = [0, fewest() - 1, fewest(), LANES, LANES + fewest() - 1, 2 * LANES + fewest()];
+        for count in (0..=3 * LANES).filter(|count| !cfg!(miri) || edges.contains(count)) {
             let messages: Vec<[u8; 176]> =
                 (0..count).map(|number| std::array::from_fn(|place| (place * (13 + 2 * number)) as u8)).collect();
             let left = if count % LANES < fewest() { count % LANES } else { 0 };

@@ -82,6 +82,15 @@ fn four_modules_may_say_unsafe() {
     assert_none(&elsewhere, "unsafe code stands in four modules only: see decisions 27, 28, 38 and 50");
 }
 
+#[test]
+fn no_assertion_holds_in_some_builds_only() {
+    let files = rust_files().into_iter();
+    let has_one =
+        |file: &SourceFile| ["!", "_eq!", "_ne!"].iter().any(|end| file.text.contains(&format!("debug_assert{end}")));
+    let violations: Vec<String> = files.filter(has_one).map(|file| file.path).collect();
+    assert_none(&violations, "say `assert!`: some crates are tested without debug assertions");
+}
+
 /// The sentence that a file opens with: the first of its first paragraph, on one line.
 pub fn sentence(file: &SourceFile) -> Option<String> {
     let lines = file.text.lines().map_while(|line| line.strip_prefix("//! "));

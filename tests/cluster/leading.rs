@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bulla_client::PageQuery;
 use bulla_node::{HandOverError, NodeOptions};
 use bulla_tests::embedded::{EmbeddedCluster, PATIENCE, furnish, until};
 use bulla_tests::processes::ProcessCluster;
@@ -72,6 +73,14 @@ async fn an_operator_has_another_server_lead_by_one_command() {
     let words = cluster.succeed(&["cluster", "transfer-leader", &name]).await;
     assert_eq!(words, format!("{name} leads now\n"));
     until("every server says so", async || (client.cluster().await.ok()?.leader == Some(named)).then_some(())).await;
+    until("the ledger says who asked for it", async || {
+        let incidents = client.incidents(&PageQuery::default()).await.ok()?.items;
+        incidents
+            .into_iter()
+            .filter_map(|one| one.told)
+            .find(|told| told.incident == "leader_named" && told.server == name)
+    })
+    .await;
 
     let (code, words) = refused(&cluster, "node-7").await;
     assert!(code == Some(2) && words.contains("there are node-1, node-2, node-3"), "{words}");

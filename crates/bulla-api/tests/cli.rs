@@ -6,8 +6,10 @@ use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
 use bulla_api::ports::free_ports;
+use bulla_client::{Client, ClientOptions, PartyRequest, Stage};
 use bulla_node::config::ClusterConfig;
 use expect_test::{Expect, expect};
+use tokio::io::AsyncBufReadExt as _;
 
 /// Runs the program in `directory`, without the settings of whoever runs the test.
 fn bulla(directory: &Path, arguments: &[&str]) -> Output {
@@ -261,6 +263,29 @@ fn a_server_whose_terminal_is_closed_stops_in_good_order() {
     assert!(ready.contains("is ready"), "{ready}");
     assert!(Command::new("kill").args(["-HUP", &server.id().to_string()]).status().unwrap().success());
     assert_eq!(server.wait().unwrap().code(), Some(0));
+}
+
+#[tokio::test]
+async fn a_server_says_what_it_found_when_it_starts() {
+    let directory = prepared();
+    let start = async || {
+        let mut server = tokio::process::Command::new(env!("CARGO_BIN_EXE_bulla"));
+        let server = server.args(["--json", "serve", "--node", "1"]).current_dir(directory.path()).kill_on_drop(true);
+        let mut server = server.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let ready = tokio::io::BufReader::new(server.stdout.as_mut().unwrap()).lines().next_line().await.unwrap();
+        (server, serde_json::from_str::<serde_json::Value>(&ready.unwrap()).unwrap())
+    };
+    let (mut server, ready) = start().await;
+    let client = Client::new(ClientOptions::new([ready["url"].as_str().unwrap().to_owned()])).unwrap();
+    let party = PartyRequest { record_id: None, party: "canteen".into(), event_time: None, payload: None };
+    let sealed = client.enroll(party, Stage::Sealed).await.unwrap();
+    server.kill().await.unwrap();
+
+    let (_server, ready) = start().await;
+    let found = &ready["recovered"];
+    // The header of its block is the last leaf.
+    assert_eq!([&found["blocks"], &found["leaves"]], [sealed.height + 1, sealed.leaf_index + 2], "{ready}");
+    assert!(found["took_s"].as_f64() > Some(0.0), "{ready}");
 }
 
 #[test]

@@ -75,9 +75,9 @@ impl ProcessCluster {
         self.through = through;
     }
 
-    /// From its next start on, a server runs another program `bulla`, such as that of an earlier release.
-    pub fn run_release(&mut self, node_id: u64, program: &Path) {
-        self.releases.insert(node_id, program.to_owned());
+    /// From its next start on, a server runs another program `bulla`, such as that of an earlier release; or this one again.
+    pub fn run_release(&mut self, node_id: u64, program: Option<&Path>) {
+        self.releases.insert(node_id, program.unwrap_or(&self.program).to_owned());
     }
 
     /// From its next start on, every server has another configuration.

@@ -1,7 +1,8 @@
 //! Real servers for hours, in which everything goes wrong again and again while callers go on calling.
 //!
 //! `cargo run --release -p bulla-tests --bin soak -- --hours 8`, or `--rounds 1` for a few minutes; then `--servers 5` for
-//! more than three, and `--beside FILE` for the program `bulla` of another release, which one of them is to run.
+//! more than three, and `--earlier FILE` for the program `bulla` of a release that they are to be upgraded from: all but one
+//! in the first round, and that one in the second.
 //! Prints a page in Markdown; `--json FILE` writes the same for machines. Ends with 1 when a promise was
 //! broken, and with 2 when something could not go wrong on this machine. With any other beginning it is the program `bulla`, for
 //! the servers of a soak are this program too.
@@ -30,9 +31,10 @@ fn main() -> ExitCode {
     };
     let servers = number("--servers").unwrap_or(3.0) as usize;
     // Servers are started in a directory of their own.
-    let beside = arguments.value::<PathBuf>("--beside").map(|file| file.canonicalize().expect("the file of --beside"));
+    let earlier =
+        arguments.value::<PathBuf>("--earlier").map(|file| file.canonicalize().expect("the file of --earlier"));
     let runtime = tokio::runtime::Runtime::new().expect("threads");
-    let report = runtime.block_on(soak(servers, beside.as_deref(), rounds, time));
+    let report = runtime.block_on(soak(servers, earlier.as_deref(), rounds, time));
     println!("{report}");
     if let Some(path) = arguments.value::<String>("--json") {
         std::fs::write(path, format!("{}\n", report.to_json())).expect("the file of --json can be written");
@@ -45,10 +47,10 @@ fn main() -> ExitCode {
 }
 
 /// So many rounds, or as many as begin in that time, and no further than the first that breaks a promise.
-async fn soak(servers: usize, beside: Option<&Path>, rounds: u64, time: Duration) -> Report {
+async fn soak(servers: usize, earlier: Option<&Path>, rounds: u64, time: Duration) -> Report {
     let began = Instant::now();
     let program = std::env::current_exe().expect("this program has a path").display().to_string();
-    let mut soak = Soak::start(&program, servers, beside).await;
+    let mut soak = Soak::start(&program, servers, earlier).await;
     let mut report = Report::default();
     for round in 1..=rounds {
         if began.elapsed() >= time {

@@ -115,18 +115,14 @@ impl History {
     async fn check_receipts(&self, cluster: &ProcessCluster) {
         let servers: Vec<Client> =
             cluster.config().nodes.iter().map(|node| cluster.client_of_server(node.id)).collect();
-        let calls = self.0.iter().step_by(self.0.len().div_ceil(RECEIPTS_MAX));
         let check = async |(call, server): (&Answered, &Client)| {
             let proven = server.receipt(call.record_id, false).await;
             let proven = proven.unwrap_or_else(|error| panic!("{call:?} has no receipt: {error:?}"));
             assert_eq!(proven.verified.leaf_index, call.leaf_index, "{call:?}");
         };
-        iter(calls.zip(servers.iter().cycle())).for_each_concurrent(READERS, check).await;
+        iter(self.0.iter().zip(servers.iter().cycle())).for_each_concurrent(READERS, check).await;
     }
 }
-
-/// Of a longer history no more receipts are verified than these, evenly spread.
-const RECEIPTS_MAX: usize = 2_000;
 
 /// Records that are asked for at the same time.
 const READERS: usize = 16;

@@ -16,9 +16,10 @@ pub struct Soak {
 
 impl Soak {
     /// Founds a ledger and starts its servers. `program` is what
-    /// [`ProcessCluster::start`](crate::processes::ProcessCluster::start) wants; the first server runs the one `beside` it, if there is one.
-    pub async fn start(program: &str, servers: usize, beside: Option<&Path>) -> Soak {
-        Soak { site: Site::start(program, servers, beside).await, round: 0 }
+    /// [`ProcessCluster::start`](crate::processes::ProcessCluster::start) wants; until they are upgraded they run an
+    /// `earlier` one, if there is one.
+    pub async fn start(program: &str, servers: usize, earlier: Option<&Path>) -> Soak {
+        Soak { site: Site::start(program, servers, earlier).await, round: 0 }
     }
 
     /// Has every fault happen once while callers go on calling, then checks all that they were told. Sleeps and cuts last

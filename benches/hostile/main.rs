@@ -20,7 +20,7 @@ use uuid::Uuid;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    if std::env::args().nth(1).is_some_and(|argument| argument != "--bench") {
+    if std::env::args().len() > 1 && std::env::args().all(|argument| argument != "--bench") {
         return bulla_api::main();
     }
     tokio::runtime::Runtime::new().expect("threads").block_on(measure());
@@ -37,7 +37,7 @@ async fn measure() {
         config.limits.header_ms_max = 600_000;
     });
     cluster.start_server(1).await;
-    let (client, server) = (cluster.client(), cluster.config().nodes[0].http.to_string().parse().expect("an address"));
+    let (client, server) = (cluster.client(), cluster.address(1));
 
     let mut turns = Vec::new();
     for _ in 0..TURNS {

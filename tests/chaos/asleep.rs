@@ -18,7 +18,7 @@ async fn a_leader_that_wakes_up_answers_no_linearizable_read_from_before_it_slep
     let enroll = PartyRequest { record_id: Some(party), party: Named::Id(party), event_time: None, payload: None };
     until("the others record", async || other.enroll(enroll.clone(), Stage::Recorded).await.ok()).await;
 
-    let address = cluster.config().node(sleeper).unwrap().http.to_string();
+    let address = cluster.address(sleeper).to_string();
     let read = until("it has caught up", async || {
         Some(get(&address, "/v1/parties", &[("bulla-read", "linearizable")]).await).filter(|read| read.status != 503)
     });

@@ -24,7 +24,7 @@ async fn five_servers_go_on_without_two_and_acknowledge_nothing_without_three() 
 
     cluster.kill(followers[1]).await;
     for node_id in &followers[2..] {
-        let url = cluster.config().node(*node_id).expect("a server").http.to_string();
+        let url = cluster.address(*node_id).to_string();
         let options = ClientOptions { attempts_max: 1, ..ClientOptions::new([format!("http://{url}")]) };
         let client = Client::new(options).expect("an endpoint");
         let party = PartyRequest { record_id: None, party: "Nobody".into(), event_time: None, payload: None };

@@ -27,7 +27,7 @@ async fn servers_are_added_and_replaced_when_one_has_left_and_no_configuration_n
     assert!(!cluster.succeed(&["policy"]).await.contains("node-4"));
     assert_eq!(cluster.succeed(&["cluster", "remove", "node-4"]).await, "node-4 follows no more, so stop it\n");
     cluster.succeed(&["cluster", "add", "node-4", "--learner"]).await;
-    let learner = cluster.config().node(4).unwrap().http.to_string();
+    let learner = cluster.address(4).to_string();
     assert_eq!(get(&learner, "/v1/parties", &[]).await.status, 503, "nobody tells a learner that it was sent away");
     cluster.succeed(&["cluster", "promote", "node-4"]).await;
     until("it answers reads", async || (get(&learner, "/v1/parties", &[]).await.status == 200).then_some(())).await;

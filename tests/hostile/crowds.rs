@@ -7,7 +7,7 @@ use bulla_tests::rights::{most_files, skipped};
 use tokio::net::TcpStream;
 
 use crate::honest::Honest;
-use crate::{PROGRAM, address, metric};
+use crate::{PROGRAM, metric};
 
 const CROWD: u32 = 10_000;
 
@@ -51,5 +51,5 @@ async fn a_server_keeps_the_files_that_it_needs_when_callers_would_take_them_all
 
 /// So many callers who are connected and say nothing. Honest ones come in between.
 async fn crowd_of(cluster: &ProcessCluster, callers: u32) -> Vec<TcpStream> {
-    gather(address(cluster), callers, async || drop(Honest::of(cluster).call(Stage::Recorded).await)).await
+    gather(cluster.address(1), callers, async || drop(Honest::of(cluster).call(Stage::Recorded).await)).await
 }

@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::honest::Honest;
-use crate::{PROGRAM, address, metric};
+use crate::{PROGRAM, metric};
 
 const BODY: usize = 4 << 20;
 const SET_ASIDE: u64 = 8 * BODY as u64;
@@ -30,7 +30,7 @@ async fn a_server_does_not_keep_all_that_hoarders_send_and_has_room_again_when_t
     });
     cluster.start_server(1).await;
     Honest::of(&cluster).call(Stage::Sealed).await;
-    let (server, before, body) = (address(&cluster), cluster.memory_bytes(1), vec![b' '; BODY]);
+    let (server, before, body) = (cluster.address(1), cluster.memory_bytes(1), vec![b' '; BODY]);
 
     let hoarders = join_all((0..HOARDERS).map(|_| send(server, &body[1..]))).await;
     Honest::of(&cluster).call(Stage::Sealed).await;

@@ -10,7 +10,7 @@ use expect_test::expect;
 use tokio::task::JoinSet;
 
 use crate::honest::Honest;
-use crate::{PROGRAM, address, metric};
+use crate::{PROGRAM, metric};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn hostile_callers_are_answered_or_cut_off_while_all_others_are_served() {
@@ -22,7 +22,7 @@ async fn hostile_callers_are_answered_or_cut_off_while_all_others_are_served() {
     cluster.configure(1, &config);
     cluster.start_server(1).await;
 
-    let server = address(&cluster);
+    let server = cluster.address(1);
     let mut calls = JoinSet::new();
     for hostile in Hostile::ALL.repeat(5) {
         calls.spawn(async move { (format!("{hostile:?}"), hostile.call(server).await) });

@@ -5,16 +5,9 @@ mod hoarders;
 mod honest;
 mod hostile;
 
-use std::net::SocketAddr;
-
 use bulla_tests::processes::ProcessCluster;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_bulla-under-test");
-
-/// Where the first server is reached.
-fn address(cluster: &ProcessCluster) -> SocketAddr {
-    cluster.config().nodes[0].http.to_string().parse().expect("a loopback address")
-}
 
 /// What the first server says of itself.
 async fn metric(cluster: &ProcessCluster, name: &str) -> f64 {

@@ -23,7 +23,7 @@ const TILE_HEIGHT: u8 = 8;
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_is_mirrored_from_tiles_and_every_entry_is_in_the_signed_tree() {
     let cluster = ProcessCluster::start(PROGRAM, 1).await;
-    let address = &cluster.config().nodes[0].http.to_string();
+    let address = &cluster.address(1).to_string();
     enroll(&cluster, 0..700).await;
     let checkpoint = signed_checkpoint(&cluster, address, "/checkpoint").await;
     assert!(checkpoint.size() > 700);
@@ -42,7 +42,7 @@ async fn the_log_is_mirrored_from_tiles_and_every_entry_is_in_the_signed_tree() 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_later_tree_is_proven_to_continue_every_earlier_checkpoint() {
     let cluster = ProcessCluster::start(PROGRAM, 1).await;
-    let address = &cluster.config().nodes[0].http.to_string();
+    let address = &cluster.address(1).to_string();
     let mut earlier = Vec::new();
     for round in 0..4 {
         enroll(&cluster, 300 * round..300 * (round + 1)).await;
@@ -62,7 +62,7 @@ async fn a_later_tree_is_proven_to_continue_every_earlier_checkpoint() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_can_never_change_is_cached_for_ever_and_nothing_is_served_past_the_seal() {
     let cluster = ProcessCluster::start(PROGRAM, 1).await;
-    let address = &cluster.config().nodes[0].http.to_string();
+    let address = &cluster.address(1).to_string();
     enroll(&cluster, 0..300).await;
     let size = signed_checkpoint(&cluster, address, "/checkpoint").await.size();
 
@@ -105,7 +105,7 @@ async fn what_can_never_change_is_cached_for_ever_and_nothing_is_served_past_the
 #[tokio::test(flavor = "multi_thread")]
 async fn the_policy_lies_beside_the_keys_and_is_tagged_as_they_are() {
     let cluster = ProcessCluster::start(PROGRAM, 1).await;
-    let address = &cluster.config().nodes[0].http.to_string();
+    let address = &cluster.address(1).to_string();
     for path in ["/policy", "/v1/policy"] {
         let Reply { status, headers, body } = get(address, path, &[]).await;
         assert_eq!((status, String::from_utf8(body).unwrap()), (200, cluster.policy().to_text()), "{path}");

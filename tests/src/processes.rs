@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
@@ -225,6 +226,11 @@ impl ProcessCluster {
         if self.servers.contains_key(&node_id) {
             self.kill(node_id).await;
         }
+    }
+
+    /// Where a server answers HTTP, running or not.
+    pub fn address(&self, node_id: u64) -> SocketAddr {
+        self.config.node(node_id).expect("a server").http.to_string().parse().expect("an IP address")
     }
 
     /// The addresses of all servers, running or not.

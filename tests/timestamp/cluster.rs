@@ -39,7 +39,7 @@ async fn enroll(client: &Client, name: &str) {
 
 /// GETs a path of a server: the head and the body.
 async fn get(cluster: &ProcessCluster, node_id: u64, path: &str) -> (String, Vec<u8>) {
-    let address = cluster.config().node(node_id).unwrap().http.to_string();
+    let address = cluster.address(node_id).to_string();
     let mut stream = TcpStream::connect(&address).await.unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();

@@ -53,14 +53,16 @@ impl Ledger {
         let Some(ItemAnswer::Recorded(last)) = answer.results.last() else { panic!("{answer:?}") };
         for node in &self.cluster.config().nodes {
             let client = self.cluster.client_of_server(node.id);
-            until("the last party is sealed", async || client.receipt(last.record_id, false).await.ok()).await;
+            // Asked for its receipt, a server would have the client wait for a second.
+            let sealed = async || client.cluster().await.ok()?.sealed_height.filter(|height| *height >= last.height);
+            until("the last party is sealed", sealed).await;
         }
         last.record_id
     }
 
     /// Where the first server listens.
     pub fn address(&self) -> String {
-        self.cluster.config().nodes[0].http.to_string()
+        self.cluster.address(1).to_string()
     }
 
     pub fn url(&self) -> String {

@@ -50,7 +50,7 @@ impl Site {
 
     /// Waits until a server has all that the others had acknowledged by now. It may have to fetch every block for that.
     pub(super) async fn takes_part(&self, node_id: u64) {
-        let address = self.cluster.config().node(node_id).expect("a server").http.to_string();
+        let address = self.cluster.address(node_id).to_string();
         let read = async || get(&address, "/v1/classes", &[("bulla-read", "linearizable")]).await.status;
         let blocks = read_dir(self.data_dir(self.others(node_id)[0]).join("blocks")).map_or(0, Iterator::count);
         let limit = PATIENCE + BLOCK_TIME_MAX * blocks as u32;
@@ -62,7 +62,7 @@ impl Site {
         self.cluster.kill(leader).await;
         let mut crowd = JoinSet::new();
         for node_id in self.others(leader).repeat(COME_BACK_TO_EACH) {
-            let address = self.cluster.config().node(node_id).expect("a server").http.to_string();
+            let address = self.cluster.address(node_id).to_string();
             // Some find no room, which is as it should be.
             crowd.spawn(async move {
                 let mut caller = TcpStream::connect(&address).await?;
@@ -205,8 +205,8 @@ impl Site {
     }
 
     pub(super) async fn hostile_callers(&self, load: &Load) {
-        let servers = self.cluster.config().nodes.iter().map(|node| node.http.to_string().parse());
-        let _calls = pester(&servers.collect::<Result<Vec<_>, _>>().expect("loopback addresses"));
+        let servers = self.cluster.config().nodes.iter().map(|node| self.cluster.address(node.id));
+        let _calls = pester(&servers.collect::<Vec<_>>());
         load.goes_on(MANY).await;
     }
 }

@@ -86,7 +86,7 @@ impl Arguments {
         let bulla = self.bulla.map(|path| (Program::Bulla, path));
         let programs = Programs::new(self.given.into_iter().chain(bulla).collect())?;
         programs.path(Program::Bulla)?;
-        let record = if self.keep { Some(Record::of_this_commit().await?) } else { None };
+        let record = if self.keep { Some(Record::of_this_commit(&programs).await?) } else { None };
         let wanted = |row: &&Row| self.only.is_none_or(|only| row.peer.program() == only);
         let rows: Vec<Row> = ROWS.iter().filter(wanted).copied().collect();
 

@@ -1,12 +1,15 @@
 //! Whose programs are run, and where they are.
 
+use std::collections::BTreeMap;
 use std::env;
 use std::fs;
 use std::path::PathBuf;
 
 use clap::ValueEnum;
+use tokio::process::Command;
 
 use crate::failure::Failure;
+use crate::process;
 
 /// Somebody's program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -91,6 +94,21 @@ impl Programs {
         let given = self.0.iter().find(|(given, _)| *given == program).map(|(_, path)| path.clone());
         let found = given.or_else(|| program.usual());
         found.ok_or_else(|| Failure(format!("{} is not here: {}", program.name(), program.advice())))
+    }
+
+    /// What each peer that is here calls its version, by the name of the peer.
+    ///
+    /// # Errors
+    /// When one does not say.
+    pub async fn versions(&self) -> Result<BTreeMap<&'static str, String>, Failure> {
+        let mut versions = BTreeMap::new();
+        for program in Program::value_variants() {
+            let Ok(path) = self.path(*program) else { continue };
+            let asks = if matches!(program, Program::Tigerbeetle | Program::Immudb) { "version" } else { "--version" };
+            let told = process::output(Command::new(path).arg(asks)).await?;
+            versions.insert(program.name(), told.lines().next().unwrap_or_default().to_owned());
+        }
+        Ok(versions)
     }
 }
 

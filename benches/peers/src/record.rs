@@ -1,5 +1,6 @@
 //! Runs that count are kept, with the commit and the machine that they are of.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::thread::available_parallelism;
 
@@ -8,27 +9,33 @@ use tokio::process::Command;
 
 use crate::failure::{Failure, because};
 use crate::process;
+use crate::programs::Programs;
 
-/// What a run is of: a commit, by its date and its hash.
+/// What a run is of: a commit, by its date and its hash, and the programs of others.
 #[derive(Debug)]
-pub struct Record(String);
+pub struct Record {
+    commit: String,
+    /// Of the peers.
+    versions: BTreeMap<&'static str, String>,
+}
 
 impl Record {
     /// Of the commit that is checked out.
     ///
     /// # Errors
     /// When anything has changed since, for nobody else could measure that again.
-    pub async fn of_this_commit() -> Result<Record, Failure> {
+    pub async fn of_this_commit(programs: &Programs) -> Result<Record, Failure> {
         if !git(&["status", "--porcelain", "--untracked-files=no"]).await?.is_empty() {
             return Err(Failure("a record is of a commit: commit what you have changed first".to_owned()));
         }
-        git(&["show", "--no-patch", "--format=%cs-%h", "HEAD"]).await.map(Record)
+        let commit = git(&["show", "--no-patch", "--format=%cs-%h", "HEAD"]).await?;
+        Ok(Record { commit, versions: programs.versions().await? })
     }
 
     /// Writes it down in a file of its own; what there was of this commit is replaced.
     pub fn keep(&self, rows: &Value) -> Result<(), Failure> {
-        let Record(commit) = self;
-        let record = json!({ "commit": commit, "machine": machine(), "rows": rows });
+        let Record { commit, versions } = self;
+        let record = json!({ "commit": commit, "machine": machine(), "versions": versions, "rows": rows });
         let cannot = || because("cannot keep the record");
         fs::create_dir_all(RECORDS).map_err(cannot())?;
         fs::write(format!("{RECORDS}/{commit}.json"), format!("{record:#}\n")).map_err(cannot())

@@ -74,6 +74,7 @@ impl Limits {
             words += "\nTHESE FIGURES ARE OF NO DISK: temporary files are in memory here; set TMPDIR to a directory on a disk";
         }
         let value = json!({
+            "processor": processor(&fs::read_to_string("/proc/cpuinfo").unwrap_or_default()),
             "cores": thread::available_parallelism().map_or(0, usize::from), "file_system": file_system, "durable": is_durable,
             "syncs_per_s": syncs_per_s.round(), "leaf_hashes_per_s": leaf_hashes_per_s.round(),
             "sealed_per_sync": syncs, "sealed_per_leaf_hash": hashes,
@@ -82,6 +83,11 @@ impl Limits {
         });
         (words, value)
     }
+}
+
+/// The name of the first processor that `/proc/cpuinfo` tells of.
+fn processor(cpuinfo: &str) -> Option<&str> {
+    cpuinfo.lines().find_map(|line| Some(line.strip_prefix("model name")?.split_once(':')?.1.trim()))
 }
 
 /// The type of the file system that a path is on, by a table of mounts (`fstab(5)`).

@@ -1,6 +1,6 @@
-//! What was acknowledged stands in its place, once, on every server that has come so far; what was refused for good, nowhere.
+//! What was acknowledged stands in its place on every server that has come so far; what was refused for good, nowhere.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bulla_consensus::NodeId;
 use bulla_ledger::RecordId;
@@ -46,17 +46,9 @@ impl Acknowledged {
 /// Goes through the whole ledger.
 pub fn check_all(ledger: &Ledger, told: &Told) -> Result<(), String> {
     let mut places: BTreeMap<RecordId, u64> = BTreeMap::new();
-    let mut twice: BTreeSet<RecordId> = BTreeSet::new();
     for leaf_index in 0..ledger.size() {
         let record = ledger.record_at(leaf_index).map_err(|error| format!("leaf {leaf_index}: {error}"))?;
-        if let Some(record) = record
-            && places.insert(record.transfer.record_id, leaf_index).is_some()
-        {
-            twice.insert(record.transfer.record_id);
-        }
-    }
-    if let Some(record_id) = twice.first() {
-        return Err(format!("at most once: {record_id:?} was recorded twice"));
+        places.extend(record.map(|record| (record.transfer.record_id, leaf_index)));
     }
     if let Some(lost) = told.acknowledged.iter().find(|one| places.get(&one.record_id) != Some(&one.leaf_index)) {
         return Err(format!("durable: {lost:?} stands at {:?}", places.get(&lost.record_id)));

@@ -17,7 +17,6 @@ mod whole;
 use std::collections::BTreeMap;
 
 use bulla_consensus::{Lane, NodeId};
-use bulla_storage::{Ledger, StorageError};
 
 use super::clients::Told;
 use super::server::Server;
@@ -73,23 +72,13 @@ impl Invariants {
         for (height, attestation) in self.raft.new_attestations() {
             self.held("signed once", |all| all.signed_once.look(height, attestation))?;
         }
-        for ledger in servers.iter().filter_map(Server::ledger) {
-            if ledger.size() > self.plain.size {
-                // One that cannot be read now is looked at in the end.
-                self.by_the_rules(ledger).unwrap_or(Ok(()))?;
+        for server in servers {
+            // One that cannot be read now is looked at in the end.
+            for (promise, looked) in self.plain.look(server).unwrap_or_default() {
+                self.held(promise, |_| looked)?;
             }
         }
         Ok(())
-    }
-
-    /// Holds a ledger that is as long as any other against the plain one.
-    fn by_the_rules(&mut self, ledger: &Ledger) -> Result<Result<(), String>, StorageError> {
-        let looked = [
-            ("at most once", self.plain.follow(ledger)?),
-            ("one holder", one_holder::check(&self.plain.ledger, ledger)?),
-            ("conservation", conservation::check(&self.plain.ledger, ledger)?),
-        ];
-        Ok(looked.into_iter().try_for_each(|(promise, looked)| self.held(promise, |_| looked)))
     }
 
     /// Looks at a server that was started.
@@ -115,8 +104,8 @@ impl Invariants {
             let verified = ledger.verify_all(&mut |_| {});
             verified.map_err(|error| format!("the ledger of node {} does not verify: {error}", server.node_id()))?;
             acknowledged::check_all(ledger, told)?;
-            self.plain = plain::Plain::default();
-            self.by_the_rules(ledger).map_err(|error| error.to_string())??;
+            let anew = plain::Plain::default().look(server).map_err(|error| error.to_string())?;
+            anew.into_iter().try_for_each(|(_, looked)| looked.map(drop))?;
             self.held("receipts", |_| receipts::check(server, told))?;
             self.held("erased", |_| erased::check(server, told))?;
         }

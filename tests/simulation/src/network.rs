@@ -50,7 +50,7 @@ pub enum Link {
     Silent,
     /// Nothing arrives, and the sender learns of it.
     Refusing,
-    /// Nothing arrives until it is open again, and then all that somebody still waits for: TCP sends it again.
+    /// Nothing arrives until it is open again, and then everything does: TCP sends it again.
     Stalled,
 }
 
@@ -123,7 +123,7 @@ impl Network {
     pub fn join(&mut self) {
         self.links.clear();
         let (calls, replies) = std::mem::take(&mut self.stalled);
-        self.called.lock().expect(NO_PANIC).splice(..0, calls.into_iter().filter(|call| !call.answer.is_closed()));
+        self.called.lock().expect(NO_PANIC).splice(..0, calls);
         self.answered.lock().expect(NO_PANIC).splice(..0, replies);
     }
 

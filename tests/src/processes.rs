@@ -19,8 +19,8 @@ use crate::embedded::{PATIENCE, until};
 /// Several `bulla serve` processes with mutual TLS between them. All end with it, however a test ends.
 pub struct ProcessCluster {
     program: PathBuf,
-    /// Of the servers that run another one.
-    releases: BTreeMap<u64, PathBuf>,
+    /// Of the servers that still run an earlier one.
+    outdated: BTreeMap<u64, PathBuf>,
     directory: TempDir,
     config: ClusterConfig,
     servers: BTreeMap<u64, Child>,
@@ -49,7 +49,7 @@ impl ProcessCluster {
         std::fs::write(directory.path().join("cluster.toml"), config.to_toml()).expect("a configuration file");
         let cluster = ProcessCluster {
             program: program.into(),
-            releases: BTreeMap::new(),
+            outdated: BTreeMap::new(),
             directory,
             config,
             servers: BTreeMap::new(),
@@ -76,9 +76,16 @@ impl ProcessCluster {
         self.through = through;
     }
 
-    /// From its next start on, a server runs another program `bulla`, such as that of an earlier release; or this one again.
-    pub fn run_release(&mut self, node_id: u64, program: Option<&Path>) {
-        self.releases.insert(node_id, program.unwrap_or(&self.program).to_owned());
+    /// From now on commands are those of another program `bulla`, a later release. Servers keep theirs until they are upgraded.
+    pub fn install(&mut self, later: &str) {
+        let earlier = std::mem::replace(&mut self.program, later.into());
+        self.outdated = self.config.nodes.iter().map(|node| (node.id, earlier.clone())).collect();
+    }
+
+    /// From their next start on, all servers but one run the release that was installed; the next time that one does.
+    pub fn upgrade(&mut self) {
+        let (stays, others) = (self.outdated.pop_first(), std::mem::take(&mut self.outdated));
+        self.outdated.extend(stays.filter(|_| !others.is_empty()));
     }
 
     /// From its next start on, every server has another configuration.
@@ -119,7 +126,7 @@ impl ProcessCluster {
 
     async fn serve(&self, through: &[&str], node_id: u64, config: &Path) -> Child {
         let log = std::fs::File::options().create(true).append(true).open(self.log_path(node_id));
-        let mut command = self.command(through, self.releases.get(&node_id).unwrap_or(&self.program));
+        let mut command = self.command(through, self.outdated.get(&node_id).unwrap_or(&self.program));
         command.args(["--json", "serve", "--node", &node_id.to_string(), "--config"]);
         command.arg(self.directory.path().join(config)).stdin(Stdio::null()).stderr(log.expect("a log file"));
         let mut server = command.stdout(Stdio::piped()).spawn().expect("the program starts");

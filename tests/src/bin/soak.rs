@@ -9,7 +9,7 @@
 
 use std::any::Any;
 use std::panic::AssertUnwindSafe;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -33,6 +33,7 @@ fn main() -> ExitCode {
     // Servers are started in a directory of their own.
     let earlier =
         arguments.value::<PathBuf>("--earlier").map(|file| file.canonicalize().expect("the file of --earlier"));
+    let earlier = earlier.map(|file| file.display().to_string());
     let runtime = tokio::runtime::Runtime::new().expect("threads");
     let report = runtime.block_on(soak(servers, earlier.as_deref(), rounds, time));
     println!("{report}");
@@ -47,7 +48,7 @@ fn main() -> ExitCode {
 }
 
 /// So many rounds, or as many as begin in that time, and no further than the first that breaks a promise.
-async fn soak(servers: usize, earlier: Option<&Path>, rounds: u64, time: Duration) -> Report {
+async fn soak(servers: usize, earlier: Option<&str>, rounds: u64, time: Duration) -> Report {
     let began = Instant::now();
     let program = std::env::current_exe().expect("this program has a path").display().to_string();
     let mut soak = Soak::start(&program, servers, earlier).await;

@@ -19,7 +19,7 @@ pub(super) const MANY: u64 = 1_000;
 pub enum Fault {
     /// Nothing: what the others are compared with.
     Nothing,
-    /// Each server is told to stop and is started again: with this release, if it had an earlier one.
+    /// Each server is told to stop and is started again. If they had an earlier release, one of them keeps it for the other faults.
     RollingRestart,
     /// A follower is killed.
     FollowerKilled,
@@ -116,7 +116,7 @@ impl Fault {
             Fault::Nothing => load.goes_on(MANY).await,
             Fault::RollingRestart => {
                 let failed = load.failed();
-                site.upgrade();
+                site.cluster.upgrade();
                 for node_id in site.servers() {
                     site.cluster.stop_server(node_id).await;
                     load.goes_on(ENOUGH).await;

@@ -17,17 +17,14 @@ pub struct Site {
     pub links: Links,
     /// What all of them have their data on, or why it is where everything else is.
     pub disk: Result<OwnDisk, String>,
-    /// The servers that still run an earlier release.
-    outdated: Vec<u64>,
 }
 
 impl Site {
     /// Founds a ledger and starts all its servers. `program` is what [`ProcessCluster::start`] wants; until they are upgraded
     /// they run an `earlier` one, if there is one.
-    pub async fn start(program: &str, servers: usize, earlier: Option<&Path>) -> Site {
-        let mut cluster = ProcessCluster::prepare(program, servers).await;
-        let outdated: Vec<u64> = (1..=servers as u64).filter(|_| earlier.is_some()).collect();
-        outdated.iter().for_each(|node_id| cluster.run_release(*node_id, earlier));
+    pub async fn start(program: &str, servers: usize, earlier: Option<&str>) -> Site {
+        let mut cluster = ProcessCluster::prepare(earlier.unwrap_or(program), servers).await;
+        cluster.install(program);
         let disk = OwnDisk::in_place_of(&cluster.directory().join("data"), DISK_BYTES);
         if let Ok(disk) = &disk {
             cluster.run_through(disk.through(cluster.directory()));
@@ -46,13 +43,7 @@ impl Site {
         for node_id in peers.keys() {
             cluster.start_server(*node_id).await;
         }
-        Site { cluster, links, disk, outdated }
-    }
-
-    /// From their next start on, all but one run this release, so that what goes wrong next meets two. The next time that one does.
-    pub(super) fn upgrade(&mut self) {
-        let stays = usize::from(self.outdated.len() > 1);
-        self.outdated.split_off(stays).into_iter().for_each(|node_id| self.cluster.run_release(node_id, None));
+        Site { cluster, links, disk }
     }
 
     /// The leader that all agree on, and a follower.

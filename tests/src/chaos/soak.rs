@@ -1,6 +1,5 @@
 //! Rounds in which everything goes wrong once.
 
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::fault::Fault;
@@ -18,7 +17,7 @@ impl Soak {
     /// Founds a ledger and starts its servers. `program` is what
     /// [`ProcessCluster::start`](crate::processes::ProcessCluster::start) wants; until they are upgraded they run an
     /// `earlier` one, if there is one.
-    pub async fn start(program: &str, servers: usize, earlier: Option<&Path>) -> Soak {
+    pub async fn start(program: &str, servers: usize, earlier: Option<&str>) -> Soak {
         Soak { site: Site::start(program, servers, earlier).await, round: 0 }
     }
 

@@ -96,19 +96,16 @@ impl Programs {
         found.ok_or_else(|| Failure(format!("{} is not here: {}", program.name(), program.advice())))
     }
 
-    /// What each peer that is here calls its version, by the name of the peer.
-    ///
-    /// # Errors
-    /// When one does not say.
-    pub async fn versions(&self) -> Result<BTreeMap<&'static str, String>, Failure> {
+    /// What each peer that is here, and says so, calls its version; by the name of the peer.
+    pub async fn versions(&self) -> BTreeMap<&'static str, String> {
         let mut versions = BTreeMap::new();
         for program in Program::value_variants() {
             let Ok(path) = self.path(*program) else { continue };
             let asks = if matches!(program, Program::Tigerbeetle | Program::Immudb) { "version" } else { "--version" };
-            let told = process::output(Command::new(path).arg(asks)).await?;
-            versions.insert(program.name(), told.lines().next().unwrap_or_default().to_owned());
+            let told = process::output(Command::new(path).arg(asks)).await.unwrap_or_default();
+            versions.extend(told.lines().next().map(|line| (program.name(), line.to_owned())));
         }
-        Ok(versions)
+        versions
     }
 }
 

@@ -29,7 +29,7 @@ impl Record {
             return Err(Failure("a record is of a commit: commit what you have changed first".to_owned()));
         }
         let commit = git(&["show", "--no-patch", "--format=%cs-%h", "HEAD"]).await?;
-        Ok(Record { commit, versions: programs.versions().await? })
+        Ok(Record { commit, versions: programs.versions().await })
     }
 
     /// Writes it down in a file of its own; what there was of this commit is replaced.

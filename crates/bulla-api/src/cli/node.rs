@@ -23,7 +23,7 @@ pub(crate) enum NodeCommand {
     ///
     /// It fetches everything from the others and takes part when it has it; nothing that was acknowledged is lost. `bulla cluster status` says what it waits for. Replace one server at a time.
     ///
-    /// It has the keys that the lost one had. If that disk may be in other hands, remove the server instead, and add one with a new id and new keys: `bulla cluster remove --help`.
+    /// It has the keys that the lost one had. If that disk may be in other hands, remove the server instead, and add one with a new id and new keys: `bulla cluster add --help`.
     #[command(verbatim_doc_comment)]
     Replace {
         /// The server, by its name or id in the configuration

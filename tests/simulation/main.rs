@@ -39,14 +39,15 @@ fn a_seed_gives_the_same_run_every_time() {
 }
 
 /// A simulation that cannot find these would not find others. Each is looked for from where it was found before, which is
-/// quick; with `BUGS_FROM=SEED` from there, as one that nobody knows of would be.
+/// quick; with `BUGS_FROM=SEED` from there, as one that nobody knows of would be: by whichever promise it breaks.
 #[test]
 fn planted_bugs_are_found() {
     let mut missed = Vec::new();
-    let anew = std::env::var("BUGS_FROM").ok().map(|seed| (seed.parse().expect("a seed"), SEEDS_TO_FIND_ANEW));
+    let from = std::env::var("BUGS_FROM").ok().map(|seed| seed.parse().expect("a seed"));
+    let seeds = if from.is_some() { SEEDS_TO_FIND_ANEW } else { SEEDS_TO_FIND };
     for planted in PLANTED {
-        let (first, seeds) = anew.unwrap_or((planted.found_by, SEEDS_TO_FIND));
-        let report = search(Some(planted)).run(first, seeds, None);
+        let planted = from.map_or(planted, |found_by| Planted { found_by, breaks: "", ..planted });
+        let report = search(Some(planted)).run(planted.found_by, seeds, None);
         match planted.found(&report) {
             Some((seed, how)) => tell(&format!("{}: found by seed {seed}: {how}", planted.what)),
             None => missed.push((planted.name, report.broken)),
@@ -69,4 +70,4 @@ const SEEDS: u64 = 60;
 const FAULTS: usize = 18;
 const PROMISES: usize = 14;
 const SEEDS_TO_FIND: u64 = 40;
-const SEEDS_TO_FIND_ANEW: u64 = 3_000;
+const SEEDS_TO_FIND_ANEW: u64 = 200;

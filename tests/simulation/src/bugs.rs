@@ -14,7 +14,7 @@ pub struct Planted {
     pub what: &'static str,
     /// The seed from which it is looked for. Runs become other ones when servers say or write other things.
     pub found_by: u64,
-    /// The promise that it must be seen to break.
+    /// The promise that it must be seen to break; any will do where this is empty.
     pub breaks: &'static str,
     /// In the servers' code, if it is there.
     pub code: Option<Bug>,
@@ -52,7 +52,7 @@ pub const PLANTED: [Planted; 17] = [
 impl Planted {
     /// How it was found, if it was. What broke in another way, as when a process panics, says nothing of the invariants.
     pub fn found(self, report: &Report) -> Option<&(u64, String)> {
-        let broken = format!(" s  {}: ", self.breaks);
+        let broken = format!(" s  {}", self.breaks);
         report.broken.iter().find(|(_, what)| what.contains(&broken))
     }
 

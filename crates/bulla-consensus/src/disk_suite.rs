@@ -114,6 +114,7 @@ async fn a_server_that_meets_a_bug_in_an_entry_stops_and_names_it_and_the_others
     };
     let log = broken.engine.store.raft_log();
     let range = log.state().first.unwrap()..log.state().last.unwrap() + 1;
-    let (index, _) = log.read(range, usize::MAX).unwrap().into_iter().find(brings_requests).unwrap();
-    assert!(why.contains(&format!("applying entry {index} of term")), "{why}");
+    let (index, entry) = log.read(range, usize::MAX).unwrap().into_iter().find(brings_requests).unwrap();
+    let term = *wire::decode_entry(entry).unwrap().log_id.leader_id;
+    assert!(why.contains(&format!("applying entry {index} of term {term}")), "{why}");
 }

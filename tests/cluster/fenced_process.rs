@@ -1,5 +1,6 @@
 //! A real server whose disk is lost while the others record: it is refused, says what to do, and comes back when that is done.
 
+use std::fs::{create_dir, read_dir, remove_dir_all, rename};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -19,7 +20,7 @@ async fn a_server_that_lost_its_disk_comes_back_by_replace_and_nothing_acknowled
     let server = cluster.client_of_server(3);
     until("the server has sealed something", async || server.cluster().await.ok()?.sealed_height).await;
     cluster.kill(3).await;
-    std::fs::remove_dir_all(&cluster.config().node(3).unwrap().data).unwrap();
+    remove_dir_all(&cluster.config().node(3).unwrap().data).unwrap();
 
     cluster.succeed(&["init", "--config", "cluster.toml", "--keys", "keys", "--node", "3"]).await;
     cluster.start_server(3).await;
@@ -59,6 +60,40 @@ async fn a_server_that_lost_its_disk_comes_back_by_replace_and_nothing_acknowled
     let again = cluster.run(&["node", "replace", "3"]).await;
     let words = String::from_utf8_lossy(&again.stderr).into_owned();
     assert!(words.contains("nothing says that it is out of date"), "{words}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn whoever_finds_a_disk_that_was_replaced_does_not_get_in_with_its_keys() {
+    let mut cluster = ProcessCluster::start(PROGRAM, 3).await;
+    let (data, server) = (cluster.config().node(3).unwrap().data.clone(), cluster.client_of_server(3));
+    let (found, new) = (data.with_extension("found"), data.with_extension("new"));
+    let takes_part = async |cluster: &ProcessCluster, party| {
+        let signed_by_all = ["party", "add", party, "--wait", "sealed"];
+        until("all sign", async || cluster.run(&signed_by_all).await.status.success().then_some(())).await;
+    };
+    takes_part(&cluster, "Ada Byron").await;
+    cluster.kill(3).await;
+    rename(&data, &found).unwrap();
+    cluster.replace(3).await;
+    cluster.start_server(3).await;
+    takes_part(&cluster, "Grace Hopper").await;
+
+    // The finder waits until the server is down, takes its address, and says that it has come to replace it.
+    cluster.kill(3).await;
+    rename(&data, &new).unwrap();
+    create_dir(&data).unwrap();
+    rename(found.join("identity"), data.join("identity")).unwrap();
+    cluster.replace(3).await;
+    cluster.start_server(3).await;
+    let is_refused = async || server.cluster().await.ok()?.quarantine.filter(|it| it.waits_for.contains("made later"));
+    until("it is refused", is_refused).await;
+    assert_eq!(read_dir(data.join("blocks")).unwrap().count(), 0, "it was given no block");
+
+    cluster.kill(3).await;
+    remove_dir_all(&data).unwrap();
+    rename(new, &data).unwrap();
+    cluster.start_server(3).await;
+    takes_part(&cluster, "Alan Turing").await;
 }
 
 /// Enrols parties until it is told to stop; those that were acknowledged.

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use bulla_api::keygen::load_peer_security;
+use bulla_api::peer::LocalNode;
 use bulla_tests::processes::ProcessCluster;
 use expect_test::{Expect, expect};
 
@@ -9,10 +11,9 @@ use crate::PROGRAM;
 use crate::refused::refusal;
 
 /// Puts `content` in the place of a TLS file of server 1, or nothing, and holds what is said against `expect`.
-/// Then does what was said, which brings the right file back.
+/// Then does what was said, which brings good files.
 async fn check(cluster: &ProcessCluster, file: &str, content: Option<Vec<u8>>, expect: &Expect) {
     let path = cluster.config().nodes[0].data.join("identity").join(file);
-    let good = fs::read(&path).unwrap();
     match content {
         Some(content) => fs::write(&path, content).unwrap(),
         None => fs::remove_file(&path).unwrap(),
@@ -26,7 +27,8 @@ async fn check(cluster: &ProcessCluster, file: &str, content: Option<Vec<u8>>, e
         }
     }
     cluster.succeed(&["init", "--config", "cluster.toml", "--keys", "keys", "--node", "1"]).await;
-    assert_eq!(fs::read(&path).unwrap(), good);
+    let me = LocalNode { ledger_id: cluster.policy().ledger_id(), node_id: 1 };
+    load_peer_security(&cluster.config().nodes[0].data, me).unwrap();
 }
 
 #[tokio::test]
@@ -54,7 +56,7 @@ async fn tls_files_that_are_missing_or_damaged_are_refused() {
 #[tokio::test]
 async fn tls_files_of_another_server_are_refused() {
     let cluster = ProcessCluster::prepare(PROGRAM, 3).await;
-    let others = |file: &str| Some(fs::read(cluster.directory().join("keys/node-2").join(file)).unwrap());
+    let others = |file: &str| Some(fs::read(cluster.directory().join("data/node-2/identity").join(file)).unwrap());
     check(&cluster, "tls.crt", others("tls.crt"), &expect![[r#"
         the TLS files in DIR/data/node-1/identity cannot be used; move tls.key, tls.crt and ca.crt out of it, and install this node's keys again with `bulla init`: the certificate is not that of node 1 of ledger LEDGER
     "#]]).await;
@@ -66,8 +68,8 @@ async fn tls_files_of_another_server_are_refused() {
 #[tokio::test]
 async fn tls_files_of_another_ledger_are_refused() {
     let cluster = ProcessCluster::prepare(PROGRAM, 3).await;
-    cluster.succeed(&["keygen", "--config", "cluster.toml", "--out", "other"]).await;
-    let others = |file: &str| Some(fs::read(cluster.directory().join("other/node-1").join(file)).unwrap());
+    let other = ProcessCluster::prepare(PROGRAM, 3).await;
+    let others = |file: &str| Some(fs::read(other.directory().join("data/node-1/identity").join(file)).unwrap());
     for file in ["tls.crt", "ca.crt"] {
         check(&cluster, file, others(file), &expect![[r#"
             the TLS files in DIR/data/node-1/identity cannot be used; move tls.key, tls.crt and ca.crt out of it, and install this node's keys again with `bulla init`: the certificate was not issued by this ledger's authority, or is not valid today: invalid peer certificate: UnknownIssuer

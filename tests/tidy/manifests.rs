@@ -50,7 +50,7 @@ const OWNERS: [(&str, &[&str]); 39] = [
     ("rustls", &["bulla-api", "bulla-client"]),
     ("rustls-pki-types", &["bulla-client"]),
     ("rustls-platform-verifier", &["bulla-client"]),
-    ("rustls-webpki", &["bulla-client"]),
+    ("rustls-webpki", &["bulla-api", "bulla-client"]),
     ("serde", &["bulla-api", "bulla-client", "bulla-node"]),
     ("serde_json", &["bulla-api", "bulla-client", "bulla-consensus"]),
     ("sha2", &["bulla-api", "bulla-client", "bulla-ledger", "bulla-sealing", "bulla-storage"]),

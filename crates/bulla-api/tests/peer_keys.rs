@@ -8,11 +8,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use bulla_api::keygen::{KeyFilesError, NewKeys, generate, install, load_peer_security};
-use bulla_api::peer::{LocalNode, TcpTransport};
+use bulla_api::peer::LocalNode;
 use bulla_node::config::{ClusterConfig, Ports};
-use bulla_node::{Lane, identity_files};
+use bulla_node::identity_files;
 use peer_ends::authority::{Authority, Certified};
-use peer_ends::{Server, call, echo};
 use tempfile::TempDir;
 
 /// Three servers and their keys, in a directory of their own.
@@ -76,7 +75,8 @@ fn every_server_gets_a_directory_and_the_authority_stays_beside_them() {
     let keys = ledger.directory.path().join("keys");
     let mut expected: BTreeSet<_> = ["ca.key", "ca.crt"].map(|name| keys.join(name)).into();
     for id in [1, 2, 3] {
-        let names = ["node.key", "log.key", "tls.key", "tls.crt", "http.key", "http.crt", "ca.crt", "genesis.leaf"];
+        let names =
+            ["node.key", "log.key", "issuer.key", "issuer.crt", "http.key", "http.crt", "ca.crt", "genesis.leaf"];
         expected.extend(names.map(|name| ledger.keys_of(id).join(name)));
     }
     assert_eq!(files(&keys), expected);
@@ -143,19 +143,6 @@ fn the_nodes_of_a_ledger_share_its_genesis_and_its_log_key_and_nothing_else() {
     assert_eq!((node_keys.len(), instances.len()), (3, 3));
 }
 
-#[tokio::test]
-async fn installed_nodes_talk_to_each_other() {
-    let ledger = Ledger::new();
-    let security = |id| {
-        ledger.install(id, id).unwrap();
-        load_peer_security(ledger.data_of(id), ledger.node(id)).unwrap()
-    };
-    let free = "127.0.0.1:0".parse().unwrap();
-    let server = Server::start_as(ledger.node(1), free, echo(), security(1)).await;
-    let caller = TcpTransport::new(ledger.node(2), vec![(1, server.address)], security(2)).unwrap();
-    assert_eq!(call(&caller, Lane::Control, b"hello").await.unwrap(), "2 Control hello");
-}
-
 #[test]
 fn on_one_machine_the_directory_of_all_keys_will_do() {
     let ledger = Ledger::new();
@@ -216,8 +203,8 @@ fn keys_mixed_from_two_ledgers_are_refused() {
         ("node.key", "is not the key of \"node-1\""),
         ("log.key", "is not the log's key"),
         ("genesis.leaf", "is not the key of \"node-1\""),
-        ("tls.key", "TLS files"),
-        ("tls.crt", "TLS files"),
+        ("issuer.key", "TLS files"),
+        ("issuer.crt", "TLS files"),
         ("ca.crt", "TLS files"),
     ] {
         let (ledger, other) = (Ledger::new(), Ledger::new());
@@ -229,7 +216,7 @@ fn keys_mixed_from_two_ledgers_are_refused() {
 
 #[test]
 fn a_missing_file_is_named_with_what_to_do() {
-    for name in ["node.key", "log.key", "genesis.leaf", "tls.key", "tls.crt", "ca.crt", "http.key", "http.crt"] {
+    for name in ["node.key", "log.key", "genesis.leaf", "issuer.key", "issuer.crt", "ca.crt", "http.key", "http.crt"] {
         let ledger = Ledger::new();
         fs::remove_file(ledger.keys_of(1).join(name)).unwrap();
         expect_error(ledger.install(1, 1), &[name, "is missing", "copy the whole directory"]);
@@ -238,11 +225,18 @@ fn a_missing_file_is_named_with_what_to_do() {
 
 #[test]
 fn a_key_that_others_may_read_is_refused() {
-    for name in ["node.key", "log.key", "tls.key"] {
+    for name in ["node.key", "log.key", "issuer.key"] {
         let ledger = Ledger::new();
         fs::set_permissions(ledger.keys_of(1).join(name), fs::Permissions::from_mode(0o644)).unwrap();
         expect_error(ledger.install(1, 1), &[name, "its mode is 644", "chmod 600"]);
     }
+}
+
+#[test]
+fn a_key_that_is_none_is_named_with_what_to_do() {
+    let ledger = Ledger::new();
+    fs::write(ledger.keys_of(1).join("issuer.key"), "no key").unwrap();
+    expect_error(ledger.install(1, 1), &["issuer.key is no key", "copy the whole directory"]);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::admission::Admission;
 use crate::command::{self, Content};
-use crate::fence::ENVELOPE_BYTES;
+use crate::envelope::ENVELOPE_BYTES;
 use crate::message::{self, Request};
 use crate::replay::ReplayFrom;
 use crate::types::Vote;

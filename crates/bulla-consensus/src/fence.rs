@@ -1,8 +1,6 @@
 //! The fence: every message names the start of the data directory that it comes from, and the one that it is meant for.
 //!
 //! ```text
-//!  message    request | from 40 | to 40, zero when not known | purpose 1
-//!
 //!  a server   asking ──others let it in──▶ let in ──another one is known as it──▶ outdated ──let in again──▶ let in
 //!             sends and answers nothing    takes part                             sends and answers nothing
 //! ```
@@ -21,13 +19,11 @@ use futures::future::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
+use crate::envelope::{ENVELOPE_BYTES, Envelope, is_earlier};
 use crate::planted::Bug;
 use crate::settings::Settings;
 use crate::transport::{Lane, NodeId, Transport, TransportError};
 use crate::workers::Workers;
-
-/// What the fence adds to a message, in bytes.
-pub(crate) const ENVELOPE_BYTES: usize = 2 * Incarnation::LEN + 1;
 
 /// The answer to a server that another one has taken the place of. All other answers begin with a version, which is not 0.
 pub(crate) const REFUSED: &[u8] = &[0];
@@ -109,12 +105,14 @@ pub(crate) enum Claim {
     Outdated { number: u64 },
 }
 
-/// Judges a claim by what is known of the server. One that `replaces` may come with another directory.
+/// Judges a claim by what is known of the server. One that `replaces` may come with another directory, but not
+/// with an earlier one.
 fn judge(known: Option<&Incarnation>, claimed: &Incarnation, replaces: bool) -> Claim {
     match known {
         None => Claim::Newer,
         Some(known) if known == claimed => Claim::Known,
         Some(known) if known.instance_id != claimed.instance_id && !replaces => Claim::OtherDirectory,
+        Some(known) if is_earlier(claimed.instance_id, known.instance_id) => Claim::OtherDirectory,
         Some(known) if known.number >= claimed.number => Claim::Outdated { number: known.number },
         Some(_) => Claim::Newer,
     }
@@ -226,7 +224,7 @@ impl Fence {
     /// Takes over what another server knows of third ones, where that is newer.
     pub(crate) fn hear(&self, told: &[(NodeId, Incarnation)]) -> Result<(), StorageError> {
         let is_news = |known: &BTreeMap<NodeId, Incarnation>, (node_id, one): &(NodeId, Incarnation)| {
-            *node_id != self.me && known.get(node_id).is_none_or(|known| known.number < one.number)
+            *node_id != self.me && judge(known.get(node_id), one, true) == Claim::Newer
         };
         if !told.iter().any(|one| is_news(&self.known.read().expect(NO_PANIC), one)) {
             return Ok(());
@@ -258,24 +256,21 @@ impl Fence {
     }
 
     fn envelop(&self, to: NodeId, purpose: Purpose, request: Bytes) -> Bytes {
-        let known = self.known.read().expect(NO_PANIC);
+        let nobody = Incarnation::decode(&[0; Incarnation::LEN]);
+        let meant = self.known.read().expect(NO_PANIC).get(&to).copied().unwrap_or(nobody);
         // Requests leave room for this, so nothing long is copied.
         let mut message = request.try_into_mut().unwrap_or_else(|shared| BytesMut::from(&shared[..]));
-        message.put_slice(&self.mine().encode());
-        message.put_slice(&known.get(&to).map_or([0; Incarnation::LEN], Incarnation::encode));
-        message.put_u8(purpose as u8);
+        message.put_slice(&Envelope { claimed: self.mine(), meant, purpose: purpose as u8 }.encode());
         message.freeze()
     }
 
     /// Opens a message of the peer `from`. What is new about the peer is remembered first.
     pub(crate) async fn arrive(self: &Arc<Self>, from: NodeId, mut message: Bytes) -> Arrived {
-        let Some(request_bytes) = message.len().checked_sub(ENVELOPE_BYTES) else {
+        let Some(Envelope { claimed, meant, purpose }) = Envelope::of(&message) else {
             return Arrived::Failed("the message is too short");
         };
-        let envelope = message.split_off(request_bytes);
-        let one = |at: usize| Incarnation::decode(envelope[at..at + Incarnation::LEN].try_into().expect("40 bytes"));
-        let (claimed, meant) = (one(0), one(Incarnation::LEN));
-        match PURPOSES.get(usize::from(envelope[ENVELOPE_BYTES - 1])) {
+        message.truncate(message.len() - ENVELOPE_BYTES);
+        match PURPOSES.get(usize::from(purpose)) {
             None => Arrived::Failed("the message is for something that this release does not know"),
             Some(Purpose::WhoIsThere) => Arrived::WhoIsThere,
             Some(Purpose::Configurations) => Arrived::Configurations,
@@ -374,6 +369,7 @@ mod tests {
 
     use super::*;
     use crate::blocks_suite::settings;
+    use crate::envelope::tests::made_at;
     use crate::log_store_suite::new_identity;
     use crate::transport::NoPeers;
 
@@ -440,6 +436,25 @@ mod tests {
         assert_eq!(arrive(start(4, 1, 40)).await, Arrived::Request(Bytes::new()));
         assert_eq!(arrive(start(5, 2, 50)).await, Arrived::Request(Bytes::new()), "it took the other one's place");
         assert_eq!(arrive(start(4, 1, 40)).await, Arrived::Refused);
+    }
+
+    #[tokio::test]
+    async fn a_directory_that_was_replaced_does_not_come_back_whatever_number_it_names() {
+        let directory = TempDir::new().unwrap();
+        let identity = new_identity(&directory);
+        let store = Store::open(directory.path(), &identity, StoreOptions::default()).unwrap();
+        let fence = fence(&directory, &store);
+        fence.let_in();
+        let dated = |number, ms| Incarnation { instance_id: made_at(ms), ..start(number, 0, 0) };
+        assert_eq!(fence.recognise(2, dated(5, 200), true).unwrap(), Claim::Newer);
+        for stolen in [dated(99, 100), start(99, 1, 0)] {
+            assert_eq!(fence.recognise(2, stolen, true).unwrap(), Claim::OtherDirectory);
+            let request = Envelope { claimed: stolen, meant: fence.mine(), purpose: Purpose::Request as u8 };
+            assert_eq!(fence.arrive(2, request.encode().into()).await, Arrived::Refused);
+            fence.hear(&[(2, stolen)]).unwrap();
+            assert_eq!(fence.known()[&2], dated(5, 200), "not by hearsay either");
+        }
+        assert_eq!(fence.recognise(2, dated(6, 300), true).unwrap(), Claim::Newer);
     }
 
     #[tokio::test]

@@ -44,6 +44,8 @@ pub(crate) struct Introduction<'a> {
 pub(crate) enum Refusal {
     /// They know another directory.
     OtherDirectory,
+    /// They know a directory that was made later than this one, which was to replace it.
+    Earlier,
     /// Another process answers as this server.
     Doubled,
     /// They know what this directory does not.
@@ -54,6 +56,7 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::OtherDirectory => f.write_str("the other servers know this server by another data directory"),
+            Self::Earlier => f.write_str("the other servers know this server by a data directory that was made later"),
             Self::Doubled => f.write_str("another process runs as this server"),
             Self::Forgotten(what) => write!(f, "this data directory is an old copy: {what}"),
         }
@@ -67,6 +70,10 @@ impl Refusal {
             Self::OtherDirectory => {
                 "if that directory is lost, stop this server, run `bulla node replace` for it, and start it again; \
                  if it is not lost, start the server with that one"
+            }
+            Self::Earlier => {
+                "if that directory is lost, stop this server, see that its clock is right, remove this directory, and run \
+                 `bulla node replace` for it"
             }
             Self::Doubled => "stop one of the two; if this one is to stay, start it again after that",
             Self::Forgotten(_) => "start this server again",
@@ -185,6 +192,7 @@ impl Introduction<'_> {
                         log_ends.extend(memory.log_end);
                     }
                     Admission::Outdated { number } => reached = reached.max(Some(number)),
+                    Admission::OtherDirectory if replaces => return Err(Refusal::Earlier.remedy()),
                     Admission::OtherDirectory => return Err(Refusal::OtherDirectory.remedy()),
                     Admission::Doubled => return Err(Refusal::Doubled.remedy()),
                     Admission::Failed(why) => {

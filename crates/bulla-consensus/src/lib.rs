@@ -15,6 +15,7 @@ mod deviation;
 #[cfg(test)]
 mod disk_suite;
 mod engine;
+mod envelope;
 mod erasure;
 mod event;
 mod fence;
@@ -81,6 +82,7 @@ mod waiting;
 mod wire;
 mod workers;
 
+pub use envelope::CertifiedInstance;
 pub use erasure::ErasureStatus;
 pub use event::Event;
 pub use hand_over::HandOverError;

@@ -11,7 +11,7 @@ use bulla_storage::QuarantineReason;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
 
-use crate::fence::ENVELOPE_BYTES;
+use crate::envelope::ENVELOPE_BYTES;
 use crate::health::About;
 use crate::heard::Word;
 use crate::membership::{MemberChange, MemberStep, MembershipError};

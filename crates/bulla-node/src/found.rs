@@ -2,7 +2,7 @@
 
 use bulla_sealing::{ConfigLeaf, ConfigNode, KeyError, RecoveredFrom, SigningKey};
 use bulla_storage::{Identity, ReadOnlyStore, StorageError};
-use uuid::Uuid;
+use uuid::Builder;
 
 use crate::members::{Member, MembersError, told_apart};
 
@@ -73,7 +73,7 @@ pub fn join(of: &Identity, member: &Member) -> Result<Identity, FoundError> {
     Ok(Identity {
         node_id: member.node_id,
         node_name: member.name.clone(),
-        instance_id: Uuid::from_bytes(random()?),
+        instance_id: Builder::from_random_bytes(random()?).into_uuid(),
         genesis: of.genesis.clone(),
         node_key: SigningKey::from_bytes(&random()?),
         log_key: of.log_key.clone(),
@@ -104,7 +104,7 @@ fn identities(
         identities.push(Identity {
             node_id: member.node_id,
             node_name: member.name.clone(),
-            instance_id: Uuid::from_bytes(random()?),
+            instance_id: Builder::from_random_bytes(random()?).into_uuid(),
             genesis: genesis.clone(),
             node_key,
             log_key: log_key.clone(),

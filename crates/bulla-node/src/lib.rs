@@ -15,10 +15,10 @@ pub use bulla_ledger as ledger;
 pub use bulla_sealing as sealing;
 
 pub use bulla_consensus::{
-    ClusterStatus, Damaged, ErasureStatus, Event, HandOverError, Health, IncidentReport, Lane, LastEntry, LocalNetwork,
-    LogLoad, MESSAGE_BYTES_MAX, MemberChange, MemberProgress, MemberStatus, MemberStep, MembershipError, NoPeers,
-    NodeId, PeerHandler, QuarantineStatus, Role, ScrubRunning, ScrubStatus, ScrubbedPass, SubmitError, Transport,
-    TransportError, last_entry, take_tail,
+    CertifiedInstance, ClusterStatus, Damaged, ErasureStatus, Event, HandOverError, Health, IncidentReport, Lane,
+    LastEntry, LocalNetwork, LogLoad, MESSAGE_BYTES_MAX, MemberChange, MemberProgress, MemberStatus, MemberStep,
+    MembershipError, NoPeers, NodeId, PeerHandler, QuarantineStatus, Role, ScrubRunning, ScrubStatus, ScrubbedPass,
+    SubmitError, Transport, TransportError, last_entry, take_tail,
 };
 pub use bulla_storage::identity as identity_files;
 pub use bulla_storage::tamper;

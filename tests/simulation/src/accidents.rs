@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use bulla_storage::Identity;
-use uuid::Uuid;
+use uuid::Builder;
 
 use super::TICK;
 use super::faults::Fault;
@@ -125,7 +125,7 @@ impl World {
             Fault::DiskLost => {
                 self.servers[place].kill();
                 self.copies.remove(&place);
-                let instance_id = Uuid::from_u64_pair(node_id, self.tick);
+                let instance_id = Builder::from_unix_timestamp_millis(self.tick, &[node_id as u8; 10]).into_uuid();
                 let identity = Identity { instance_id, ..self.servers[place].identity.clone() };
                 self.servers[place].lose_disk(identity);
                 // Or somebody thinks that an empty directory will do.

@@ -71,6 +71,7 @@ impl Keygen {
                 text += &format!("  node {id}: take {} to that server, and nowhere else\n", path.display());
             }
             text += &format!("  keep {} off all servers: it can admit new ones\n", keys.authority_key.display());
+            text += "  and each of those directories too, once its server is prepared: it can replace that server\n";
             let (config, out) = (self.config.display(), self.out.display());
             let next = match &self.from_backup {
                 Some(backup) => format!("backup restore {}", backup.display()),

@@ -23,7 +23,7 @@ pub(crate) enum NodeCommand {
     ///
     /// It fetches everything from the others and takes part when it has it; nothing that was acknowledged is lost. `bulla cluster status` says what it waits for. Replace one server at a time.
     ///
-    /// It has the keys that the lost one had. If that disk may be in other hands, remove the server instead, and add one with a new id and new keys: `bulla cluster add --help`.
+    /// The others take nothing from the lost directory any more and send it nothing, whoever has it. But it signs with the keys that the lost one had, and so can whoever has that disk: to be rid of those, or if DIR was lost with it, remove the server instead, and add one with a new id and new keys: `bulla cluster add --help`.
     #[command(verbatim_doc_comment)]
     Replace {
         /// The server, by its name or id in the configuration

@@ -45,12 +45,18 @@ pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), KeyFilesErr
 /// Puts a file for its owner alone in place of the one that is there, so that a power cut leaves one of the two.
 pub(crate) fn replace_private(path: &Path, bytes: &[u8]) -> Result<(), KeyFilesError> {
     let new = path.with_extension("new");
-    match fs::remove_file(&new) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(failed("remove", &new)(error)),
-        _ => write_private(&new, bytes)?,
-    }
+    remove(&new)?;
+    write_private(&new, bytes)?;
     fs::rename(&new, path).map_err(failed("replace", path))?;
     sync_directory(directory_of(path))
+}
+
+/// Removes a file, if it is there.
+pub(super) fn remove(path: &Path) -> Result<(), KeyFilesError> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(failed("remove", path)),
+    }
 }
 
 /// Makes the names of the files in a directory survive a power cut.

@@ -8,8 +8,9 @@ use uuid::Uuid;
 
 use super::authority::Authority;
 use super::files::{Access, make_directory, sync_directory, write_new};
-use super::{AUTHORITY_CERTIFICATE, AUTHORITY_KEY, GENESIS, LOG_KEY, NODE_KEY, TLS_CERTIFICATE, TLS_KEY};
+use super::{AUTHORITY_CERTIFICATE, AUTHORITY_KEY, GENESIS, ISSUER_CERTIFICATE, ISSUER_KEY, LOG_KEY, NODE_KEY};
 use super::{KeyFilesError, clients, node_directory, seed};
+use crate::peer::LocalNode;
 
 /// The keys of a new ledger, as they were written.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -88,12 +89,12 @@ pub(super) fn write_node(
     directory: &Path,
 ) -> Result<(), KeyFilesError> {
     make_directory(directory)?;
-    let tls = authority.certify(node.id)?;
+    let issuer = authority.certify_issuer(LocalNode { ledger_id: identity.genesis.members_id(), node_id: node.id })?;
     seed::write(&directory.join(NODE_KEY), &identity.node_key)?;
     seed::write(&directory.join(LOG_KEY), &identity.log_key)?;
     write_new(&directory.join(GENESIS), &identity.genesis.encode(), Access::Public)?;
-    write_new(&directory.join(TLS_KEY), tls.key.as_bytes(), Access::Private)?;
-    write_new(&directory.join(TLS_CERTIFICATE), tls.certificate.as_bytes(), Access::Public)?;
+    write_new(&directory.join(ISSUER_KEY), issuer.key.as_bytes(), Access::Private)?;
+    write_new(&directory.join(ISSUER_CERTIFICATE), issuer.certificate.as_bytes(), Access::Public)?;
     write_new(&directory.join(AUTHORITY_CERTIFICATE), authority.certificate().as_bytes(), Access::Public)?;
     clients::write(authority, node, directory)?;
     sync_directory(directory)

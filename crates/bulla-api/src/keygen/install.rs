@@ -1,16 +1,15 @@
-//! Puts a node's keys into its data directory, `bulla init`, and loads its TLS from there.
+//! Puts a node's keys into its data directory: `bulla init`.
 
 use std::path::{Path, PathBuf};
 
 use bulla_node::config::ClusterNode;
 use bulla_node::{Identity, StorageError, identity_files};
 use bulla_sealing::ConfigLeaf;
-use uuid::Uuid;
 
-use super::files::{Access, read, read_private, read_text, sync_directory, write_new};
-use super::{AUTHORITY_CERTIFICATE, GENESIS, HTTP_CERTIFICATE, HTTP_KEY, LOG_KEY, NODE_KEY, TLS_CERTIFICATE, TLS_KEY};
+use super::files::{Access, read, read_private, write_new};
+use super::tls_files::{TlsFiles, new_instance_id};
+use super::{COPY_KEYS, GENESIS, HTTP_CERTIFICATE, HTTP_KEY, INSTALL_KEYS, LOG_KEY, NODE_KEY};
 use super::{KeyFilesError, node_directory, seed};
-use crate::peer::{LocalNode, PeerSecurity, PeerTls, PeerTlsError};
 
 /// Makes the data directory of `node` that of a new instance, with its keys from `keys`: the directory
 /// that [`super::generate`] made for the ledger, or the one in it for this node. Keys that do not belong together, or belong to
@@ -23,14 +22,16 @@ use crate::peer::{LocalNode, PeerSecurity, PeerTls, PeerTlsError};
 pub fn install(keys: &Path, node: &ClusterNode) -> Result<Identity, KeyFilesError> {
     let keys = &directory_of(keys, node);
     let identity = read_identity(keys, node)?;
-    let me = LocalNode { ledger_id: identity.genesis.members_id(), node_id: node.id };
-    let tls = TlsFiles::read(keys, COPY_KEYS)?;
-    tls.check(me, keys, COPY_KEYS)?;
+    let tls = TlsFiles::make(keys, &identity)?;
     let shown = (read(&keys.join(HTTP_KEY), COPY_KEYS)?, read(&keys.join(HTTP_CERTIFICATE), COPY_KEYS)?);
 
-    let identity = match identity_files::create(&node.data, &identity) {
-        Ok(()) => identity,
-        Err(exists @ StorageError::IdentityExists { .. }) => resume(&node.data, &identity, exists)?,
+    let (identity, tls) = match identity_files::create(&node.data, &identity) {
+        Ok(()) => (identity, tls),
+        Err(exists @ StorageError::IdentityExists { .. }) => {
+            let found = resume(&node.data, &identity, exists)?;
+            let tls = TlsFiles::make(keys, &found)?;
+            (found, tls)
+        }
         Err(error) => return Err(error.into()),
     };
     let directory = identity_directory(&node.data);
@@ -44,17 +45,6 @@ pub fn install(keys: &Path, node: &ClusterNode) -> Result<Identity, KeyFilesErro
 /// The configuration that the keys of `node` are of.
 pub(crate) fn configuration(keys: &Path, node: &ClusterNode) -> Result<ConfigLeaf, KeyFilesError> {
     Ok(read_identity(&directory_of(keys, node), node)?.genesis)
-}
-
-/// Loads the TLS of the node `me` from its data directory.
-///
-/// # Errors
-/// [`KeyFilesError::Missing`] and [`KeyFilesError::Tls`] when the directory was not made by
-/// [`install`], or for another node.
-pub fn load_peer_security(data: &Path, me: LocalNode) -> Result<PeerSecurity, KeyFilesError> {
-    let directory = identity_directory(data);
-    let tls = TlsFiles::read(&directory, INSTALL_KEYS)?;
-    Ok(PeerSecurity::Tls(tls.check(me, &directory, INSTALL_KEYS_AGAIN)?))
 }
 
 /// Refuses the data directory of a server whose signing keys others may read.
@@ -73,9 +63,7 @@ fn resume(data: &Path, wanted: &Identity, exists: StorageError) -> Result<Identi
     let same = Identity { instance_id: found.instance_id, ..wanted.clone() } == found;
     let directory = identity_directory(data);
     match same {
-        true if TlsFiles::NAMES.iter().all(|name| directory.join(name).exists()) => {
-            Err(KeyFilesError::Installed { path: directory })
-        }
+        true if TlsFiles::are_in(&directory) => Err(KeyFilesError::Installed { path: directory }),
         true => Ok(found),
         false => Err(exists.into()),
     }
@@ -106,47 +94,11 @@ pub(super) fn read_identity(keys: &Path, node: &ClusterNode) -> Result<Identity,
     Ok(Identity {
         node_id: node.id,
         node_name: node.name.clone(),
-        instance_id: Uuid::new_v4(),
+        instance_id: new_instance_id(keys),
         genesis,
         node_key,
         log_key,
     })
-}
-
-/// The three TLS files of a node, as text.
-struct TlsFiles {
-    key: String,
-    certificate: String,
-    authority: String,
-}
-
-impl TlsFiles {
-    const NAMES: [&str; 3] = [TLS_KEY, TLS_CERTIFICATE, AUTHORITY_CERTIFICATE];
-
-    fn read(directory: &Path, advice: &'static str) -> Result<TlsFiles, KeyFilesError> {
-        Ok(TlsFiles {
-            key: read_private(&directory.join(TLS_KEY), advice)?,
-            certificate: read_text(&directory.join(TLS_CERTIFICATE), advice)?,
-            authority: read_text(&directory.join(AUTHORITY_CERTIFICATE), advice)?,
-        })
-    }
-
-    fn check(&self, me: LocalNode, directory: &Path, advice: &'static str) -> Result<PeerTls, KeyFilesError> {
-        PeerTls::from_pem(me, &self.certificate, &self.key, &self.authority).map_err(|source| {
-            // A machine that lost the time believes to be in 1970, and its keys are good.
-            let advice = if matches!(source, PeerTlsError::NotValidYet(_)) { SET_CLOCK } else { advice };
-            KeyFilesError::Tls { path: directory.to_owned(), advice, source }
-        })
-    }
-
-    fn write(&self, directory: &Path) -> Result<(), KeyFilesError> {
-        let contents =
-            [(&self.key, Access::Private), (&self.certificate, Access::Public), (&self.authority, Access::Public)];
-        for (name, (text, access)) in Self::NAMES.iter().zip(contents) {
-            put(&directory.join(name), text.as_bytes(), access)?;
-        }
-        sync_directory(directory)
-    }
 }
 
 /// Where the keys of a node are, in the directory of all or in its own.
@@ -166,9 +118,3 @@ fn put(path: &Path, bytes: &[u8], access: Access) -> Result<(), KeyFilesError> {
 pub(super) fn identity_directory(data: &Path) -> PathBuf {
     data.join("identity")
 }
-
-const COPY_KEYS: &str = "copy the whole directory that `bulla keygen` made for this node";
-const INSTALL_KEYS: &str = "install this node's keys with `bulla init`";
-const SET_CLOCK: &str = "set this machine's clock, which is behind";
-const INSTALL_KEYS_AGAIN: &str =
-    "move tls.key, tls.crt and ca.crt out of it, and install this node's keys again with `bulla init`";

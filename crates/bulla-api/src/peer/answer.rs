@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bulla_node::{Lane, NodeId, PeerHandler};
+use bulla_node::{CertifiedInstance, Lane, NodeId, PeerHandler};
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::{Semaphore, mpsc};
@@ -10,12 +10,12 @@ use tokio::task::JoinSet;
 
 use super::READ_BUFFER_BYTES;
 use super::frame::{BODY_BYTES_MAX, Frame, Kind, read_frame, write_frame};
-use super::security::PeerStream;
+use super::security::Secured;
 
 /// Answers the requests of the peer `from` until the connection fails or `unwanted` resolves, and
 /// says which. When it returns, none of its handlers runs any more.
 pub(super) async fn answer_requests(
-    stream: PeerStream,
+    Secured { stream, proof }: Secured,
     from: NodeId,
     lane: Lane,
     handler: &dyn PeerHandler,
@@ -24,7 +24,7 @@ pub(super) async fn answer_requests(
     let (reader, writer) = tokio::io::split(stream);
     let (answers, ready) = mpsc::channel(ANSWERS_WAITING_MAX);
     let mut handlers = JoinSet::new();
-    let requests = Requests { from, lane, handler, answers };
+    let requests = Requests { from, instance: proof.instance(), lane, handler, answers };
     let why = tokio::select! {
         why = requests.take(reader, &mut handlers) => why,
         why = send_answers(writer, ready) => why,
@@ -36,6 +36,7 @@ pub(super) async fn answer_requests(
 
 struct Requests<'a> {
     from: NodeId,
+    instance: Option<CertifiedInstance>,
     lane: Lane,
     handler: &'a dyn PeerHandler,
     answers: mpsc::Sender<Frame>,
@@ -53,6 +54,12 @@ impl Requests<'_> {
                 }
                 Err(error) => return error.to_string(),
             };
+            if self.instance.is_some_and(|instance| !instance.may_send(&frame.body)) {
+                let why = "the message names another data directory than the certificate of its sender";
+                // Nobody is left to tell when the connection ends first.
+                self.answers.send(Frame::error(self.lane, frame.request_id, why.to_owned())).await.ok();
+                continue;
+            }
             // With room for one handler, this is what keeps the order of arrival.
             let room = room.clone().acquire_owned().await.expect("the semaphore is never closed");
             while let Some(ended) = handlers.try_join_next() {

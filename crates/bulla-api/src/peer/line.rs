@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bulla_node::config::Address;
-use bulla_node::{Lane, NodeId, TransportError};
+use bulla_node::{CertifiedInstance, Lane, NodeId, TransportError};
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{TcpStream, lookup_host};
@@ -15,7 +15,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 use super::backoff::Backoff;
 use super::frame::{BODY_BYTES_MAX, Frame, FrameError, Kind, read_frame, write_frame};
 use super::hello::Hello;
-use super::security::{PeerStream, refused_or_unreachable};
+use super::security::{PeerStream, Secured, refused_or_unreachable};
 use super::sent::Sent;
 use super::{HELLO_BODY_BYTES_MAX, LocalNode, PeerSecurity, READ_BUFFER_BYTES};
 
@@ -55,9 +55,9 @@ impl Line {
                     backoff.failed(error.clone(), Instant::now(), jitter());
                     call.fail(error);
                 }
-                Ok(stream) => {
+                Ok(secured) => {
                     refused = None;
-                    let ended = self.converse(stream, call, &mut calls).await;
+                    let ended = self.converse(secured, call, &mut calls).await;
                     tracing::debug!(peer = self.to, lane = ?self.lane, why = %ended.why, "connection to peer ended");
                     // A peer that says hello and nothing else is not a peer that is back.
                     match ended.answered {
@@ -83,7 +83,7 @@ impl Line {
 
     /// To where the name led last, so that no name server is needed for that; and if nobody answers there, to where it leads
     /// now.
-    async fn connect(&mut self) -> Result<PeerStream, TransportError> {
+    async fn connect(&mut self) -> Result<Secured, TransportError> {
         let known = self.known.clone();
         let connected = self.connect_to_one_of(&known).await;
         if connected.is_ok() {
@@ -95,7 +95,7 @@ impl Line {
     }
 
     /// The one that answers is called first the next time.
-    async fn connect_to_one_of(&mut self, addresses: &[SocketAddr]) -> Result<PeerStream, TransportError> {
+    async fn connect_to_one_of(&mut self, addresses: &[SocketAddr]) -> Result<Secured, TransportError> {
         let mut connected = Err(TransportError::Unreachable("there is no address to call".to_owned()));
         for address in addresses {
             connected = self.connect_to(*address).await;
@@ -107,14 +107,14 @@ impl Line {
         connected
     }
 
-    async fn connect_to(&self, address: SocketAddr) -> Result<PeerStream, TransportError> {
+    async fn connect_to(&self, address: SocketAddr) -> Result<Secured, TransportError> {
         let connected = tokio::time::timeout(CONNECT_TIME_MAX, async {
             let socket = TcpStream::connect(address).await.map_err(|error| unreachable(&error))?;
             socket.set_nodelay(true).map_err(|error| unreachable(&error))?;
             let peer = LocalNode { node_id: self.to, ..self.me };
-            let mut stream = self.security.secure(socket, peer).await?;
-            self.greet(&mut stream).await?;
-            Ok(stream)
+            let mut secured = self.security.secure(socket, peer).await?;
+            self.greet(&mut secured.stream).await?;
+            Ok(secured)
         });
         connected.await.unwrap_or_else(|_| Err(TransportError::Unreachable("connecting took too long".to_owned())))
     }
@@ -164,11 +164,11 @@ impl Line {
 
     /// Carries `first` and the calls after it until the connection ends. Calls that were sent and not
     /// answered fail; those that still wait are left for the next connection.
-    async fn converse(&self, stream: PeerStream, first: Call, calls: &mut mpsc::Receiver<Call>) -> Ended {
-        let (reader, writer) = tokio::io::split(stream);
+    async fn converse(&self, secured: Secured, first: Call, calls: &mut mpsc::Receiver<Call>) -> Ended {
+        let (reader, writer) = tokio::io::split(secured.stream);
         let sent = Mutex::new(Sent::default());
         let why = tokio::select! {
-            why = send_calls(writer, self.lane, first, calls, &sent) => why,
+            why = send_calls(writer, self.lane, secured.proof.instance(), first, calls, &sent) => why,
             why = take_answers(reader, self.lane, &sent) => why,
             why = watch_silence(&sent) => why,
         };
@@ -194,6 +194,7 @@ struct Ended {
 async fn send_calls(
     mut writer: impl AsyncWrite + Unpin,
     lane: Lane,
+    instance: Option<CertifiedInstance>,
     first: Call,
     calls: &mut mpsc::Receiver<Call>,
     sent: &Mutex<Sent>,
@@ -204,6 +205,9 @@ async fn send_calls(
         if !answer.is_closed() {
             let room = room.clone().acquire_owned().await.expect("the semaphore is never closed");
             let request_id = sent.lock().expect("no holder of the lock panics").add(answer, room);
+            if instance.is_some_and(|instance| !instance.may_be_sent(&request)) {
+                return TransportError::Refused("what answers has a data directory that was replaced".to_owned());
+            }
             let frame = Frame { kind: Kind::Request, lane, request_id, body: request };
             if let Err(error) = write_frame(&mut writer, &frame).await {
                 return unreachable(&error);

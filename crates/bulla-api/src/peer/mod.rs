@@ -11,10 +11,11 @@
 //!                             └──── back-off ◀──┴───────────────────────────┘ fail as unreachable
 //! ```
 //!
-//! **Invariant:** a handler is told `from = n` only when the other end holds the key that this
-//! ledger's authority certified for node n; and of one peer's lane at most one connection is served.
+//! **Invariant:** a handler is told `from = n` only when the other end holds a key that this
+//! ledger's authority certified for node n, and for the data directory that the message names as its sender. A directory that is
+//! known to be replaced is sent nothing. Of one directory's lane at most one connection is served.
 //!
-//! It refuses to know what the bytes mean, who leads, and whether a call is worth repeating.
+//! It refuses to know what else the bytes mean, who leads, and whether a call is worth repeating.
 
 use std::fmt;
 
@@ -29,6 +30,7 @@ mod call;
 mod frame;
 mod hello;
 mod line;
+mod proof;
 mod security;
 mod sent;
 mod serve;
@@ -37,7 +39,9 @@ mod slot;
 pub use call::TcpTransport;
 pub use frame::BODY_BYTES_MAX;
 pub use hello::PEER_PROTOCOL_VERSION;
-pub use security::{PeerSecurity, PeerTls, PeerTlsError, node_dns_name};
+pub(crate) use proof::instance_dns_name;
+pub use proof::node_dns_name;
+pub use security::{PeerSecurity, PeerTls, PeerTlsError};
 pub use serve::serve_peers;
 
 /// Which server of which ledger this end of the connections is.

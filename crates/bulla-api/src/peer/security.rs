@@ -3,18 +3,20 @@
 use std::fmt;
 use std::sync::Arc;
 
-use bulla_node::TransportError;
 use bulla_node::config::Address;
+use bulla_node::{CertifiedInstance, TransportError};
 use rustls::client::danger::ServerCertVerifier;
-use rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
+use rustls::client::{Resumption, WebPkiServerVerifier};
+use rustls::pki_types::pem::Error::NoItemsFound;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::server::WebPkiClientVerifier;
 use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+use super::proof::{Proof, instance_of, server_name};
 use super::{LocalNode, PeerSetupError};
 
 /// How the servers of a ledger make sure of each other.
@@ -57,6 +59,9 @@ pub enum PeerTlsError {
     /// The certificate is that of another node, or of another ledger.
     #[error("the certificate is not that of {0}")]
     OtherNode(LocalNode),
+    /// The certificate is that of another data directory of the node.
+    #[error("the certificate is that of another data directory")]
+    OtherDirectory,
     /// The key does not belong to the certificate, or something else that rustls does not accept.
     #[error("certificate and key cannot be used")]
     Unusable(#[source] rustls::Error),
@@ -67,13 +72,15 @@ pub enum PeerTlsError {
 
 impl PeerTls {
     /// Makes a node's TLS out of its certificate, its private key and the authority's certificate,
-    /// each as PEM text, and checks that the certificate is that of `me`.
+    /// each as PEM text, and checks that the certificate is that of `me`. That of its issuer may follow it.
     ///
     /// # Errors
     /// [`PeerTlsError`], when a peer would refuse what was given.
     pub fn from_pem(me: LocalNode, certificate: &str, key: &str, authority: &str) -> Result<PeerTls, PeerTlsError> {
         let pem = |what| move |source| PeerTlsError::Pem { what, source };
-        let certificate = CertificateDer::from_pem_slice(certificate.as_bytes()).map_err(pem("the certificate"))?;
+        let chain = CertificateDer::pem_slice_iter(certificate.as_bytes()).collect::<Result<Vec<_>, _>>();
+        let chain = chain.map_err(pem("the certificate"))?;
+        let (certificate, issuers) = chain.split_first().ok_or(NoItemsFound).map_err(pem("the certificate"))?;
         let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(pem("the private key"))?;
         let authority =
             CertificateDer::from_pem_slice(authority.as_bytes()).map_err(pem("the authority's certificate"))?;
@@ -85,7 +92,7 @@ impl PeerTls {
         let verifier = WebPkiServerVerifier::builder_with_provider(authorities.clone(), provider.clone())
             .build()
             .map_err(PeerTlsError::Authority)?;
-        check_own_certificate(&verifier, &certificate, me)?;
+        check_own_certificate(&verifier, certificate, issuers, me)?;
         let client_verifier = WebPkiClientVerifier::builder_with_provider(authorities, provider.clone())
             .build()
             .map_err(PeerTlsError::Authority)?;
@@ -94,23 +101,28 @@ impl PeerTls {
             .with_protocol_versions(&[&rustls::version::TLS13])
             .expect("ring speaks TLS 1.3")
             .with_webpki_verifier(verifier)
-            .with_client_auth_cert(vec![certificate.clone()], key.clone_key())
+            .with_client_auth_cert(chain.clone(), key.clone_key())
             .map_err(PeerTlsError::Unusable)?;
         let mut server = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
             .expect("ring speaks TLS 1.3")
             .with_client_cert_verifier(client_verifier)
-            .with_single_cert(vec![certificate.clone()], key)
+            .with_single_cert(chain.clone(), key)
             .map_err(PeerTlsError::Unusable)?;
         // A resumed session would not show the certificates again, and connections are made seldom.
         client.resumption = Resumption::disabled();
         server.send_tls13_tickets = 0;
-        Ok(PeerTls { me, certificate, client: Arc::new(client), server: Arc::new(server) })
+        Ok(PeerTls { me, certificate: certificate.clone(), client: Arc::new(client), server: Arc::new(server) })
     }
 
     /// Whose certificate this is.
     pub fn node(&self) -> LocalNode {
         self.me
+    }
+
+    /// Which of its data directories the certificate names.
+    pub fn instance(&self) -> CertifiedInstance {
+        instance_of(&self.certificate)
     }
 }
 
@@ -121,12 +133,6 @@ impl fmt::Debug for PeerTls {
     }
 }
 
-/// The DNS name that stands in the certificate of a node: `node-<id>.<ledger>.bulla`.
-/// It is never looked up anywhere.
-pub fn node_dns_name(node: LocalNode) -> String {
-    format!("node-{}.{}.bulla", node.node_id, node.ledger_id.hyphenated())
-}
-
 /// A connection to a peer, with or without TLS.
 pub(super) type PeerStream = Box<dyn ReadWrite>;
 
@@ -134,29 +140,10 @@ pub(super) trait ReadWrite: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> ReadWrite for S {}
 
-/// A connection that a stranger made, and what it proved of itself.
-pub(super) struct Accepted {
+/// A connection, and what its other end has proved of itself.
+pub(super) struct Secured {
     pub(super) stream: PeerStream,
-    proof: Proof,
-}
-
-enum Proof {
-    Certificate(CertificateDer<'static>),
-    Loopback,
-}
-
-impl Accepted {
-    /// Whether the stranger may call itself `node`.
-    pub(super) fn check_is(&self, node: LocalNode) -> Result<(), String> {
-        match &self.proof {
-            Proof::Loopback => Ok(()),
-            Proof::Certificate(certificate) => {
-                let is_named = ParsedCertificate::try_from(certificate)
-                    .and_then(|parsed| verify_server_name(&parsed, &server_name(node)));
-                is_named.map_err(|_| format!("the other end calls itself {node}, but its certificate does not"))
-            }
-        }
-    }
+    pub(super) proof: Proof,
 }
 
 /// A connection that was not secured: why, and the socket on which the other end learns it.
@@ -195,13 +182,13 @@ impl PeerSecurity {
     }
 
     /// Secures a connection that this end made, and makes sure that the other end is `node`.
-    pub(super) async fn secure(&self, socket: TcpStream, node: LocalNode) -> Result<PeerStream, TransportError> {
+    pub(super) async fn secure(&self, socket: TcpStream, node: LocalNode) -> Result<Secured, TransportError> {
         match self {
-            PeerSecurity::Insecure => Ok(Box::new(socket)),
+            PeerSecurity::Insecure => Ok(Secured { stream: Box::new(socket), proof: Proof::Loopback }),
             PeerSecurity::Tls(tls) => {
                 let connector = TlsConnector::from(tls.client.clone());
                 match connector.connect(server_name(node), socket).await {
-                    Ok(stream) => Ok(Box::new(stream)),
+                    Ok(stream) => Ok(Secured { proof: Proof::shown_in(stream.get_ref().1), stream: Box::new(stream) }),
                     Err(error) => Err(refused_or_unreachable(&error)),
                 }
             }
@@ -209,7 +196,7 @@ impl PeerSecurity {
     }
 
     /// Secures a connection that somebody else made.
-    pub(super) async fn accept(&self, socket: TcpStream) -> Result<Accepted, Unsecured> {
+    pub(super) async fn accept(&self, socket: TcpStream) -> Result<Secured, Unsecured> {
         match self {
             PeerSecurity::Insecure => accept_loopback(socket),
             PeerSecurity::Tls(tls) => {
@@ -219,9 +206,7 @@ impl PeerSecurity {
                     .into_fallible()
                     .await
                     .map_err(|(error, socket)| Unsecured { why: error.to_string(), socket })?;
-                let certificates = stream.get_ref().1.peer_certificates().unwrap_or_default();
-                let certificate = certificates.first().expect("the handshake demands a certificate").clone();
-                Ok(Accepted { stream: Box::new(stream), proof: Proof::Certificate(certificate.into_owned()) })
+                Ok(Secured { proof: Proof::shown_in(stream.get_ref().1), stream: Box::new(stream) })
             }
         }
     }
@@ -238,9 +223,9 @@ pub(super) fn refused_or_unreachable(error: &std::io::Error) -> TransportError {
     }
 }
 
-fn accept_loopback(socket: TcpStream) -> Result<Accepted, Unsecured> {
+fn accept_loopback(socket: TcpStream) -> Result<Secured, Unsecured> {
     match socket.peer_addr() {
-        Ok(address) if address.ip().is_loopback() => Ok(Accepted { stream: Box::new(socket), proof: Proof::Loopback }),
+        Ok(address) if address.ip().is_loopback() => Ok(Secured { stream: Box::new(socket), proof: Proof::Loopback }),
         _ => Err(Unsecured { why: "plaintext from beyond loopback".to_owned(), socket }),
     }
 }
@@ -248,9 +233,10 @@ fn accept_loopback(socket: TcpStream) -> Result<Accepted, Unsecured> {
 fn check_own_certificate(
     verifier: &WebPkiServerVerifier,
     certificate: &CertificateDer<'_>,
+    issuers: &[CertificateDer<'_>],
     me: LocalNode,
 ) -> Result<(), PeerTlsError> {
-    let verified = verifier.verify_server_cert(certificate, &[], &server_name(me), &[], UnixTime::now());
+    let verified = verifier.verify_server_cert(certificate, issuers, &server_name(me), &[], UnixTime::now());
     match verified {
         Ok(_) => Ok(()),
         Err(rustls::Error::InvalidCertificate(
@@ -263,8 +249,4 @@ fn check_own_certificate(
         ) => Err(PeerTlsError::NotValidYet(error)),
         Err(error) => Err(PeerTlsError::Certificate(error)),
     }
-}
-
-fn server_name(node: LocalNode) -> ServerName<'static> {
-    ServerName::try_from(node_dns_name(node)).expect("a node's name has the form of a DNS name")
 }

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bulla_node::{Lane, NodeId, PeerHandler};
+use bulla_node::{CertifiedInstance, Lane, NodeId, PeerHandler};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use super::answer::answer_requests;
 use super::frame::{Frame, Kind, read_frame, write_frame};
 use super::hello::Hello;
-use super::security::{Accepted, Unsecured};
+use super::security::{Secured, Unsecured};
 use super::slot::Slot;
 use super::{HELLO_BODY_BYTES_MAX, LocalNode, PeerSecurity, PeerSetupError};
 
@@ -38,8 +38,8 @@ pub async fn serve_peers(
 ) -> Result<(), PeerSetupError> {
     security.check_address(&listener.local_addr().map_err(PeerSetupError::Listener)?.into())?;
     security.check_is(me)?;
-    let slots = peers.iter().flat_map(|peer| LANES.map(|lane| ((*peer, lane), Slot::default()))).collect();
-    let answerer = Arc::new(Answerer { me, slots, handler, security, refusals: Refusals::default() });
+    let answerer =
+        Arc::new(Answerer { me, peers, slots: Mutex::default(), handler, security, refusals: Refusals::default() });
     let strangers = Arc::new(Semaphore::new(STRANGERS_MAX));
 
     let mut connections = JoinSet::new();
@@ -75,11 +75,15 @@ async fn accept(listener: &TcpListener, strangers: &Arc<Semaphore>) -> (TcpStrea
 /// What all connections share.
 struct Answerer {
     me: LocalNode,
-    slots: HashMap<(NodeId, Lane), Slot>,
+    peers: Vec<NodeId>,
+    slots: Mutex<HashMap<Whose, Arc<Slot>>>,
     handler: Arc<dyn PeerHandler>,
     security: PeerSecurity,
     refusals: Refusals,
 }
+
+/// Each data directory has slots of its own, or one that was replaced could end the connections of the one in its place.
+type Whose = (NodeId, Option<CertifiedInstance>, Lane);
 
 /// Why callers were refused, and from where. A server that was removed and still runs calls every second.
 #[derive(Default)]
@@ -98,7 +102,7 @@ impl Refusals {
 
 /// A connection whose other end is known.
 struct Known {
-    accepted: Accepted,
+    accepted: Secured,
     from: NodeId,
     lane: Lane,
 }
@@ -144,25 +148,27 @@ impl Answerer {
         }
     }
 
-    fn recognise(&self, frame: &Frame, accepted: &Accepted) -> Result<NodeId, String> {
+    fn recognise(&self, frame: &Frame, accepted: &Secured) -> Result<NodeId, String> {
         if frame.kind != Kind::Hello {
             return Err("the first frame must be a hello".to_owned());
         }
         let hello = Hello::decode(&frame.body)?;
         hello.check_meant_for(self.me)?;
-        if !self.slots.contains_key(&(hello.from, frame.lane)) {
+        if !self.peers.contains(&hello.from) {
             return Err(format!("node {} is not a peer of {}", hello.from, self.me));
         }
-        accepted.check_is(LocalNode { node_id: hello.from, ..self.me })?;
+        accepted.proof.check_is(LocalNode { node_id: hello.from, ..self.me })?;
         Ok(hello.from)
     }
 
     async fn serve(&self, known: Known) {
         let Known { accepted, from, lane } = known;
-        let Some(mut turn) = self.slots[&(from, lane)].take().await else {
+        let whose = (from, accepted.proof.instance(), lane);
+        let slot = self.slots.lock().expect("nobody panics with the slots in hand").entry(whose).or_default().clone();
+        let Some(mut turn) = slot.take().await else {
             return;
         };
-        let why = answer_requests(accepted.stream, from, lane, &*self.handler, turn.ended()).await;
+        let why = answer_requests(accepted, from, lane, &*self.handler, turn.ended()).await;
         // Peers come and go, and call again.
         tracing::debug!(peer = from, ?lane, why, "connection from peer ended");
     }
@@ -182,8 +188,6 @@ async fn let_read(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)) {
     let mut unread = [0; 1024];
     while let Ok(1..) = stream.read(&mut unread).await {}
 }
-
-const LANES: [Lane; 3] = [Lane::Append, Lane::Control, Lane::Blocks];
 
 // Connections that have not yet said who they are. Each may take the time of a meeting.
 const STRANGERS_MAX: usize = 64;

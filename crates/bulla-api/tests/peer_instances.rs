@@ -1,0 +1,141 @@
+//! A certificate is that of one data directory: its keys speak for no other, and are sent nothing once it is replaced.
+
+mod peer_ends;
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bulla_api::keygen::{generate, install, load_peer_security};
+use bulla_api::peer::{LocalNode, PeerSecurity, TcpTransport};
+use bulla_node::config::{ClusterConfig, ClusterNode, Ports};
+use bulla_node::{Lane, PeerHandler, Transport, TransportError};
+use futures::FutureExt;
+use peer_ends::authority::Authority;
+use peer_ends::{Answering, Server, echo};
+use tempfile::TempDir;
+use tokio::sync::Barrier;
+use uuid::Uuid;
+
+/// The keys of three servers.
+struct Ledger {
+    home: TempDir,
+    config: ClusterConfig,
+    ledger_id: Uuid,
+}
+
+/// A data directory that is ready.
+struct Directory {
+    node: LocalNode,
+    id: Uuid,
+    data: PathBuf,
+    security: PeerSecurity,
+}
+
+impl Ledger {
+    fn new() -> Ledger {
+        let home = TempDir::new().unwrap();
+        let config = ClusterConfig::local(home.path(), &[Ports { http: 1, peer: 2 }; 3]);
+        let ledger_id = generate(&config, &home.path().join("keys")).unwrap().ledger_id;
+        Ledger { home, config, ledger_id }
+    }
+
+    fn directory(&self, node_id: u64, name: &str) -> Directory {
+        let (data, node) = (self.home.path().join(name), LocalNode { ledger_id: self.ledger_id, node_id });
+        let server = ClusterNode { data: data.clone(), ..self.config.node(node_id).unwrap().clone() };
+        let id = install(&self.home.path().join("keys"), &server).unwrap().instance_id;
+        Directory { node, id, security: load_peer_security(&data, node).unwrap(), data }
+    }
+}
+
+impl Directory {
+    async fn serve(&self, handler: Arc<dyn PeerHandler>) -> Server {
+        Server::start_as(self.node, "127.0.0.1:0".parse().unwrap(), handler, self.security.clone()).await
+    }
+
+    fn calls(&self, server: &Server) -> TcpTransport {
+        TcpTransport::new(self.node, vec![(1, server.address)], self.security.clone()).unwrap()
+    }
+}
+
+/// Sends node 1 a message that says it is from one directory and for another.
+async fn send(caller: &TcpTransport, from: Uuid, to: Uuid) -> Result<(), TransportError> {
+    let start = |directory: Uuid| [&[0; 8][..], directory.as_bytes(), &[0; 16]].concat();
+    let message = [start(from), start(to), vec![0]].concat();
+    caller.call(1, Lane::Control, message.into(), Duration::from_secs(60)).await.map(drop)
+}
+
+#[tokio::test]
+async fn the_keys_of_a_directory_speak_for_no_other_directory_of_its_server() {
+    let ledger = Ledger::new();
+    let (first, lost, new) = (ledger.directory(1, "first"), ledger.directory(2, "lost"), ledger.directory(2, "new"));
+    let server = first.serve(echo()).await;
+    let (thief, owner) = (lost.calls(&server), new.calls(&server));
+    send(&owner, new.id, first.id).await.unwrap();
+    let refused = send(&thief, new.id, first.id).await.unwrap_err().to_string();
+    assert!(refused.contains("another data directory than the certificate"), "{refused}");
+    send(&thief, lost.id, first.id).await.expect("what its own name is worth is for the fence to say");
+}
+
+#[tokio::test]
+async fn the_keys_of_a_directory_end_no_connection_of_another_directory_of_its_server() {
+    let ledger = Ledger::new();
+    let (first, lost, new) = (ledger.directory(1, "first"), ledger.directory(2, "lost"), ledger.directory(2, "new"));
+    let both = Arc::new(Barrier::new(2));
+    let answers_both_at_once = Answering(move |_, _, request| {
+        let both = both.clone();
+        async move { both.wait().map(|_| request).await }
+    });
+    let server = first.serve(Arc::new(answers_both_at_once)).await;
+    let (thief, owner) = (lost.calls(&server), new.calls(&server));
+    tokio::try_join!(send(&owner, new.id, first.id), send(&thief, lost.id, first.id)).unwrap();
+}
+
+#[tokio::test]
+async fn a_directory_is_sent_nothing_from_the_moment_that_it_is_known_to_be_replaced() {
+    let ledger = Ledger::new();
+    let (lost, new, second) = (ledger.directory(1, "lost"), ledger.directory(1, "new"), ledger.directory(2, "second"));
+    let (thief, owner) = (lost.serve(echo()).await, new.serve(echo()).await);
+    let caller = second.calls(&thief);
+    send(&caller, second.id, lost.id).await.unwrap();
+    let refused = send(&caller, second.id, new.id).await.unwrap_err().to_string();
+    assert!(refused.contains("a data directory that was replaced"), "{refused}");
+    send(&second.calls(&owner), second.id, lost.id).await.expect("the new one is called before it is known");
+}
+
+#[test]
+fn a_directory_does_not_start_with_the_certificate_of_another_and_holds_no_key_that_makes_one() {
+    let ledger = Ledger::new();
+    let (lost, new) = (ledger.directory(1, "lost"), ledger.directory(1, "new"));
+    let issuer = fs::read(ledger.home.path().join("keys/node-1/issuer.key")).unwrap();
+    for file in fs::read_dir(lost.data.join("identity")).unwrap() {
+        assert_ne!(fs::read(file.unwrap().path()).unwrap(), issuer);
+    }
+    for name in ["identity/tls.key", "identity/tls.crt"] {
+        fs::copy(lost.data.join(name), new.data.join(name)).unwrap();
+    }
+    let refused = load_peer_security(&new.data, new.node).unwrap_err();
+    let why = std::error::Error::source(&refused).unwrap().to_string();
+    assert_eq!(why, "the certificate is that of another data directory");
+}
+
+#[tokio::test]
+async fn keys_that_an_earlier_release_made_go_on_serving_and_speak_for_no_directory_with_a_certificate_of_its_own() {
+    let (ledger, authority) = (Ledger::new(), Authority::new());
+    for node_id in [1, 2] {
+        let keys = ledger.home.path().join(format!("keys/node-{node_id}"));
+        let certified = authority.certify(LocalNode { ledger_id: ledger.ledger_id, node_id });
+        for (end, text) in [("key", &certified.key), ("crt", &certified.certificate)] {
+            let file = keys.join("tls").with_extension(end);
+            fs::rename(keys.join("issuer").with_extension(end), &file).unwrap();
+            fs::write(file, text).unwrap();
+        }
+        fs::write(keys.join("ca.crt"), &authority.certificate).unwrap();
+    }
+    let (first, second) = (ledger.directory(1, "first"), ledger.directory(2, "second"));
+    let server = first.serve(echo()).await;
+    let caller = second.calls(&server);
+    send(&caller, second.id, first.id).await.unwrap();
+    send(&caller, Uuid::now_v7(), first.id).await.unwrap_err();
+}

@@ -1,0 +1,107 @@
+//! What the fence adds to every message, and which data directories may send and be sent one.
+//!
+//! ```text
+//!  message    request | from 40 | to 40, zero when not known | purpose 1
+//! ```
+//! The id of a directory with a certificate of its own is a UUID of version 7 (RFC 9562), and so says when it was made. Of two
+//! directories of one server the earlier one never takes the place of the later one: whoever finds a disk that was replaced has
+//! keys that are good for nothing. See decision 63.
+
+use bulla_storage::Incarnation;
+use uuid::{Uuid, Version};
+
+/// What the fence adds to a message, in bytes.
+pub(crate) const ENVELOPE_BYTES: usize = 2 * Incarnation::LEN + 1;
+
+/// The end of a message.
+pub(crate) struct Envelope {
+    /// The start that it says it comes from.
+    pub(crate) claimed: Incarnation,
+    /// The last start of its receiver that the sender knows; zeros if it knows none.
+    pub(crate) meant: Incarnation,
+    pub(crate) purpose: u8,
+}
+
+impl Envelope {
+    /// `None` when the message is too short to have one.
+    pub(crate) fn of(message: &[u8]) -> Option<Envelope> {
+        let (purpose, rest) = message.split_last()?;
+        let (rest, meant) = rest.split_last_chunk()?;
+        let claimed = Incarnation::decode(rest.last_chunk()?);
+        Some(Envelope { claimed, meant: Incarnation::decode(meant), purpose: *purpose })
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        [&self.claimed.encode()[..], &self.meant.encode(), &[self.purpose]].concat()
+    }
+}
+
+/// The data directory that a peer's certificate names, for a [`Transport`](crate::Transport) that has certificates.
+///
+/// `None` is that of a certificate which names a server only, as those of earlier releases do. It passes for every directory
+/// whose id does not say when it was made, and for no other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct CertifiedInstance(pub Option<Uuid>);
+
+impl CertifiedInstance {
+    /// Whether it is that of the directory with this id.
+    pub fn is(self, instance_id: Uuid) -> bool {
+        self.0.map_or(dated(instance_id).is_none(), |certified| certified == instance_id)
+    }
+
+    /// Whether a message may be handed on that came from it: not one that names another directory as its sender.
+    pub fn may_send(self, message: &[u8]) -> bool {
+        Envelope::of(message).is_none_or(|envelope| self.is(envelope.claimed.instance_id))
+    }
+
+    /// Whether it may be sent a message: not one whose sender knows that a later directory has taken its place.
+    pub fn may_be_sent(self, message: &[u8]) -> bool {
+        Envelope::of(message).is_none_or(|envelope| !is_earlier(self.0.unwrap_or_default(), envelope.meant.instance_id))
+    }
+}
+
+/// Whether one directory was made before another. Ids that do not say when are before all that do, and not before each other.
+pub(crate) fn is_earlier(instance_id: Uuid, other: Uuid) -> bool {
+    dated(instance_id) < dated(other)
+}
+
+fn dated(instance_id: Uuid) -> Option<Uuid> {
+    Some(instance_id).filter(|id| id.get_version() == Some(Version::SortRand))
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    /// The id of a directory that was made in this millisecond.
+    pub(crate) fn made_at(ms: u64) -> Uuid {
+        uuid::Builder::from_unix_timestamp_millis(ms, &[9; 10]).into_uuid()
+    }
+
+    const UNDATED: Uuid = Uuid::from_bytes([0xff; 16]);
+
+    fn message(from: Uuid, to: Uuid) -> Vec<u8> {
+        let start = |instance_id| Incarnation { number: 1, instance_id, run_id: Uuid::nil() };
+        [&b"request"[..], &Envelope { claimed: start(from), meant: start(to), purpose: 0 }.encode()].concat()
+    }
+
+    #[test]
+    fn a_certificate_speaks_for_the_directory_that_it_names_and_for_no_other() {
+        let speaks_as = |certified| {
+            let may = |from| CertifiedInstance(certified).may_send(&message(from, Uuid::nil()));
+            [UNDATED, made_at(1), made_at(2)].map(may)
+        };
+        assert_eq!(speaks_as(Some(made_at(1))), [false, true, false]);
+        assert_eq!(speaks_as(None), [true, false, false]);
+    }
+
+    #[test]
+    fn nothing_is_sent_to_a_directory_that_is_known_to_be_replaced() {
+        let is_sent_for = |certified| {
+            let may = |known| CertifiedInstance(certified).may_be_sent(&message(made_at(9), known));
+            [Uuid::nil(), UNDATED, made_at(1), made_at(2), made_at(3)].map(may)
+        };
+        assert_eq!(is_sent_for(Some(made_at(2))), [true, true, true, true, false]);
+        assert_eq!(is_sent_for(None), [true, true, false, false, false]);
+    }
+}

@@ -46,7 +46,7 @@ fn planted_bugs_are_found() {
     let from = std::env::var("BUGS_FROM").ok().map(|seed| seed.parse().expect("a seed"));
     let seeds = if from.is_some() { SEEDS_TO_FIND_ANEW } else { SEEDS_TO_FIND };
     for planted in PLANTED {
-        let planted = from.map_or(planted, |found_by| Planted { found_by, breaks: "", ..planted });
+        let planted = from.map_or(planted, |found_by| Planted { found_by, breaks: None, ..planted });
         let report = search(Some(planted)).run(planted.found_by, seeds, None);
         match planted.found(&report) {
             Some((seed, how)) => tell(&format!("{}: found by seed {seed}: {how}", planted.what)),

@@ -14,8 +14,8 @@ pub struct Planted {
     pub what: &'static str,
     /// The seed from which it is looked for. Runs become other ones when servers say or write other things.
     pub found_by: u64,
-    /// The promise that it must be seen to break; any will do where this is empty.
-    pub breaks: &'static str,
+    /// The promise that it must be seen to break; any will do where there is none.
+    pub breaks: Option<&'static str>,
     /// In the servers' code, if it is there.
     pub code: Option<Bug>,
     /// In the servers' disks, if it is there.
@@ -52,7 +52,8 @@ pub const PLANTED: [Planted; 17] = [
 impl Planted {
     /// How it was found, if it was. What broke in another way, as when a process panics, says nothing of the invariants.
     pub fn found(self, report: &Report) -> Option<&(u64, String)> {
-        let broken = format!(" s  {}", self.breaks);
+        // Every broken promise is told with its time.
+        let broken = self.breaks.map_or(" s  ".to_owned(), |promise| format!(" s  {promise}: "));
         report.broken.iter().find(|(_, what)| what.contains(&broken))
     }
 
@@ -63,9 +64,9 @@ impl Planted {
 }
 
 const fn code(name: &'static str, what: &'static str, found_by: u64, breaks: &'static str, bug: Bug) -> Planted {
-    Planted { name, what, found_by, breaks, code: Some(bug), disk: None }
+    Planted { name, what, found_by, breaks: Some(breaks), code: Some(bug), disk: None }
 }
 
 const fn disk(name: &'static str, what: &'static str, found_by: u64, breaks: &'static str, lie: Lie) -> Planted {
-    Planted { name, what, found_by, breaks, code: None, disk: Some(lie) }
+    Planted { name, what, found_by, breaks: Some(breaks), code: None, disk: Some(lie) }
 }

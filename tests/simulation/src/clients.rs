@@ -22,11 +22,12 @@ pub struct Acknowledged {
 /// What all of them were told.
 #[derive(Debug, Default)]
 pub struct Told {
+    /// In the order of the answers.
     pub acknowledged: Vec<Acknowledged>,
     /// Refused for good.
     pub refused: BTreeSet<RecordId>,
-    /// Records whose payloads were erased.
-    pub erased: BTreeSet<RecordId>,
+    /// Records whose payloads were erased, and the leaf of each notice.
+    pub erased: BTreeMap<RecordId, u64>,
     pub attempts: u64,
 }
 
@@ -155,7 +156,7 @@ impl Clients {
                     }
                     match (&mut self.said, item.transfer.act) {
                         (Some(said), Act::Amend) => said.push(record_id),
-                        (Some(_), Act::Erase) => self.told.erased.extend(item.transfer.subject()),
+                        (Some(_), Act::Erase) => self.told.erased.extend(item.transfer.subject().zip(Some(leaf_index))),
                         _ => {}
                     }
                     self.told.acknowledged.push(Acknowledged { record_id, leaf_index, sent, answered: tick });

@@ -126,7 +126,7 @@ impl World {
         self.most_go_on()?;
         self.heal()?;
         self.say("everything is looked at");
-        self.invariants.at_the_end(&self.servers, &mut self.clients.told)
+        self.invariants.at_the_end(&self.servers, &self.clients.told)
     }
 
     fn go_wrong(&mut self) -> Result<(), String> {

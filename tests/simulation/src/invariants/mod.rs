@@ -1,4 +1,4 @@
-//! What must be true whatever happens: a file for each promise.
+//! What must be true whatever happens: a file for each promise, which is looked at after every tick that can have broken it.
 
 mod acknowledged;
 mod conservation;
@@ -16,7 +16,8 @@ mod whole;
 
 use std::collections::BTreeMap;
 
-use bulla_consensus::{Lane, NodeId};
+use bulla_consensus::{Lane, NodeId, inside};
+use bulla_storage::StorageError;
 
 use super::clients::Told;
 use super::server::Server;
@@ -28,12 +29,15 @@ type Looked = Result<u64, String>;
 #[derive(Default)]
 pub struct Invariants {
     acknowledged: acknowledged::Acknowledged,
+    erased: erased::Erased,
     one_history: one_history::OneHistory,
     one_leader: one_leader::OneLeader,
+    order: order::Order,
     plain: plain::Plain,
     raft: raft::Raft,
     /// The first of Raft's own promises that was broken. The run goes on, to show what that does to the ledger's.
     pub broken_in_raft: Option<String>,
+    receipts: receipts::Receipts,
     sealed_by_all: sealed_by_all::SealedByAll,
     signed_once: signed_once::SignedOnce,
     whole: whole::Whole,
@@ -69,14 +73,19 @@ impl Invariants {
         self.held("sealed by all", |all| all.sealed_by_all.look(servers))?;
         self.held("whole", |all| all.whole.look(servers))?;
         self.held("acknowledged", |all| all.acknowledged.look(servers, told))?;
-        for (height, attestation) in self.raft.new_attestations() {
-            self.held("signed once", |all| all.signed_once.look(height, attestation))?;
+        self.held("order", |all| all.order.look(told))?;
+        for (id, entry) in self.raft.new_entries() {
+            self.erased.entry(id.index, &entry);
+            if let Some((height, attestation)) = inside::attestation(entry) {
+                self.held("signed once", |all| all.signed_once.look(height, attestation))?;
+            }
         }
         for server in servers {
-            // One that cannot be read now is looked at in the end.
-            for (promise, looked) in self.plain.look(server).unwrap_or_default() {
+            for (promise, looked) in if_readable(server, self.plain.look(server))?.unwrap_or_default() {
                 self.held(promise, |_| looked)?;
             }
+            self.held("receipts", |all| if_readable(server, all.receipts.look(server))?.unwrap_or(Ok(0)))?;
+            self.held("erased", |all| all.erased.look(server, told))?;
         }
         Ok(())
     }
@@ -84,6 +93,7 @@ impl Invariants {
     /// Looks at a server that was started.
     pub fn started(&mut self, server: &Server) -> Result<(), String> {
         self.acknowledged.started(server.node_id());
+        self.erased.started(server.node_id());
         self.raft.started(server.node_id());
         self.sealed_by_all.started(server)
     }
@@ -91,14 +101,14 @@ impl Invariants {
     /// Hears that a server has lost what it had, for good.
     pub fn lost_its_disk(&mut self, node_id: NodeId) {
         self.sealed_by_all.lost_its_disk(node_id);
+        self.erased.lost_its_disk(node_id);
         self.whole.lost_its_disk(node_id);
         self.raft.lost_its_disk(node_id);
     }
 
-    /// Looks at everything, once all servers have everything.
-    pub fn at_the_end(&mut self, servers: &[Server], told: &mut Told) -> Result<(), String> {
+    /// Looks at everything, once all servers have everything. None of it counts as looked at: that is to tell of the ticks.
+    pub fn at_the_end(&mut self, servers: &[Server], told: &Told) -> Result<(), String> {
         self.look(servers, told)?;
-        self.held("order", |_| order::check(told))?;
         for server in servers {
             let ledger = server.ledger().ok_or("a server does not run at the end")?;
             let verified = ledger.verify_all(&mut |_| {});
@@ -106,8 +116,8 @@ impl Invariants {
             acknowledged::check_all(ledger, told)?;
             let anew = plain::Plain::default().look(server).map_err(|error| error.to_string())?;
             anew.into_iter().try_for_each(|(_, looked)| looked.map(drop))?;
-            self.held("receipts", |_| receipts::check(server, told))?;
-            self.held("erased", |_| erased::check(server, told))?;
+            self.receipts.at_the_end(server, told)?;
+            erased::at_the_end(server, told)?;
         }
         Ok(())
     }
@@ -116,5 +126,13 @@ impl Invariants {
         let looked = look(self)?;
         *self.looked.entry(promise).or_default() += looked;
         Ok(())
+    }
+}
+
+/// A server whose disk fails, or that is being rebuilt, shows nothing for a while. One that finds damage has broken a promise.
+fn if_readable<T>(server: &Server, read: Result<T, StorageError>) -> Result<Option<T>, String> {
+    match read {
+        Err(error @ StorageError::Corrupt { .. }) => Err(format!("whole: node {}: {error}", server.node_id())),
+        read => Ok(read.ok()),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bulla_consensus::NodeId;
-use bulla_ledger::{Outcome, ReferenceLedger};
+use bulla_ledger::{Asset, Outcome, Position, ReferenceLedger};
 use bulla_storage::{Ledger, StorageError};
 
 use super::{Looked, conservation, one_holder};
@@ -11,37 +11,40 @@ use crate::server::Server;
 
 pub struct Plain {
     ledger: ReferenceLedger,
-    /// Leaves that it has seen.
-    size: u64,
-    /// How many each server had at the last look; none if it did not run.
+    /// What there was after each leaf that it has seen.
+    after: Vec<(Vec<Asset>, Vec<Position>)>,
+    /// How many leaves each server had when it was last held against that; none if it did not run.
     sizes: BTreeMap<NodeId, u64>,
 }
 
 impl Default for Plain {
     fn default() -> Self {
-        Plain { ledger: ReferenceLedger::new(0), size: 0, sizes: BTreeMap::new() }
+        Plain { ledger: ReferenceLedger::new(0), after: Vec::new(), sizes: BTreeMap::new() }
     }
 }
 
 impl Plain {
-    /// Holds a server against it that has just come to have as much as any other: what each promise says of that.
+    /// Holds a server against it that has just started or applied something, however far behind: what each promise says of that.
     ///
     /// # Errors
-    /// When its ledger cannot be read.
+    /// When its ledger cannot be read; then it is held against it the next time.
     pub fn look(&mut self, server: &Server) -> Result<Vec<(&'static str, Looked)>, StorageError> {
         let size = server.ledger().map_or(0, Ledger::size);
-        let has_come = self.sizes.insert(server.node_id(), size) != Some(size) && size >= self.size;
-        let Some(ledger) = server.ledger().filter(|_| has_come) else { return Ok(Vec::new()) };
-        Ok(vec![
-            ("at most once", self.follow(ledger)?),
-            ("one holder", one_holder::check(&self.ledger, ledger)?),
-            ("conservation", conservation::check(&self.ledger, ledger)?),
-        ])
+        let mut looked = Vec::new();
+        if let Some(ledger) = server.ledger().filter(|_| self.sizes.get(&server.node_id()) != Some(&size)) {
+            looked.push(("at most once", self.follow(ledger)?));
+            if let Some((assets, positions)) = (size as usize).checked_sub(1).and_then(|last| self.after.get(last)) {
+                looked.push(("one holder", one_holder::check(assets, ledger)?));
+                looked.push(("conservation", conservation::check(positions, ledger)?));
+            }
+        }
+        self.sizes.insert(server.node_id(), size);
+        Ok(looked)
     }
 
     /// Takes the leaves that it has not seen.
     fn follow(&mut self, ledger: &Ledger) -> Result<Looked, StorageError> {
-        let new = self.size..ledger.size();
+        let new = self.after.len() as u64..ledger.size();
         for leaf_index in new.clone() {
             match ledger.record_at(leaf_index)? {
                 None => self.ledger.skip_leaf(),
@@ -56,7 +59,7 @@ impl Plain {
                     }
                 }
             }
-            self.size += 1;
+            self.after.push((self.ledger.assets().collect(), self.ledger.positions().collect()));
         }
         Ok(Ok(new.count() as u64))
     }

@@ -14,7 +14,7 @@ pub struct Logs {
     /// The term of each entry of each server, as it was seen last.
     terms: BTreeMap<NodeId, BTreeMap<u64, u64>>,
     /// Entries that were seen for the first time, until somebody takes them.
-    pub new: Vec<Bytes>,
+    pub new: Vec<(EntryId, Bytes)>,
 }
 
 struct Entry {
@@ -54,7 +54,7 @@ impl Logs {
                 return Err(format!("log matching: node {node_id} has another log up to {id:?} than {others:?}"));
             }
             if entry.held_by.is_empty() {
-                self.new.push(bytes);
+                self.new.push((id, bytes));
             }
             entry.held_by.insert(node_id);
         }

@@ -17,8 +17,8 @@ mod progress;
 use std::collections::BTreeMap;
 
 use bulla_consensus::NodeId;
-use bulla_consensus::inside::{self, RaftState};
-use bulla_sealing::Attestation;
+use bulla_consensus::inside::{self, EntryId, RaftState};
+use bytes::Bytes;
 
 use super::Looked;
 use crate::server::Server;
@@ -59,9 +59,9 @@ impl Raft {
         Ok(steps)
     }
 
-    /// Those that came into a log since this was asked last, and the heights that they are of.
-    pub fn new_attestations(&mut self) -> Vec<(u64, Attestation)> {
-        self.logs.new.drain(..).filter_map(inside::attestation).collect()
+    /// Those that came into a log since this was asked last.
+    pub fn new_entries(&mut self) -> Vec<(EntryId, Bytes)> {
+        std::mem::take(&mut self.logs.new)
     }
 
     /// What was only in the memory of a server is gone.

@@ -1,10 +1,14 @@
-//! Power cuts that leave nothing to chance: every way in which one can leave the disk, or each sector by itself.
+//! Power cuts that leave nothing to chance: every way in which one can leave the disk.
+//!
+//! The ways double with each sector, and a commit has hundreds. But a server that starts knows of its disk only what it reads, so it
+//! does the same after all ways that differ only in what it did not read. One of those is tried for all of them, as in lazy
+//! initialization (Khurshid, Păsăreanu and Visser, "Generalized symbolic execution for model checking and testing", 2003).
 
 use std::fmt;
 use std::sync::Mutex;
 
-use bulla_simulation::disk::MemoryDisk;
-use bulla_simulation::disk::contents::{Change, Contents};
+use bulla_simulation::disk::contents::{Change, Contents, FileNumber, Part};
+use bulla_simulation::disk::{MemoryDisk, Use};
 
 use crate::power_cut::{expect, open};
 use crate::run::{Lie, Run};
@@ -12,16 +16,16 @@ use crate::run::{Lie, Run};
 /// What came of it.
 #[derive(Debug, Default)]
 pub struct Tally {
-    /// Moments at which every way was tried, and at which there are too many ways for that.
+    /// Moments at which every way was tried, and at which that takes too many cuts.
     pub whole: usize,
     pub in_part: usize,
     pub cuts: usize,
     pub failures: Vec<String>,
 }
 
-/// Cuts the power just before each fsync and at the end of each act: whatever a cut between those leaves, one of them leaves
-/// too. Each in every way, where there are `ways_max` at most.
-pub fn sweep(run: &Run, lie: Option<Lie>, ways_max: usize) -> Tally {
+/// Cuts the power of a disk whose sectors have so many bytes just before each fsync and at the end of each act: whatever a cut
+/// between those leaves, one of them leaves too. Each in every way, or `cuts_max` times.
+pub fn sweep(run: &Run, lie: Option<Lie>, sector: u64, cuts_max: usize) -> Tally {
     let tally = Mutex::new(Tally::default());
     run.each_moment_in_threads(lie, |moment, contents| {
         let syncs_next =
@@ -29,63 +33,132 @@ pub fn sweep(run: &Run, lie: Option<Lie>, ways_max: usize) -> Tally {
         if !syncs_next && run.acts[run.last_act(moment)].end != moment {
             return;
         }
-        let undecided = contents.undecided();
-        let all = every_way(&undecided, ways_max);
-        let is_whole = all.is_some();
-        let ways = all.unwrap_or_else(|| each_by_itself(&undecided, ways_max));
-        let failure = ways.iter().find_map(|way| {
-            let what = cut(run, moment, contents, way).err()?;
-            Some(format!("{}{what}; spared {way:?} of {undecided:?}", run.at(moment)))
-        });
+        let mut ways = Ways::of(contents.undecided(sector).iter().map(|one| one.changes).collect());
+        let (mut cuts, mut failure) = (0, None);
+        while let Some(way) = ways.untried().filter(|_| cuts < cuts_max && failure.is_none()) {
+            cuts += 1;
+            match cut(run, moment, contents, sector, &way) {
+                Ok(mattered) => ways.tried(&mattered),
+                Err(what) => failure = Some(format!("{}{what}; spared {way:?}", run.at(moment))),
+            }
+        }
         let mut tally = tally.lock().expect("no panic");
-        *if is_whole { &mut tally.whole } else { &mut tally.in_part } += 1;
-        tally.cuts += ways.len();
+        *if ways.untried().is_none() { &mut tally.whole } else { &mut tally.in_part } += 1;
+        tally.cuts += cuts;
         tally.failures.extend(failure);
     });
     tally.into_inner().expect("no panic")
 }
 
-fn cut(run: &Run, moment: usize, contents: &Contents, way: &[usize]) -> Result<(), String> {
-    let mut spared = way.iter();
-    let disk = MemoryDisk::new(contents.after_power_cut_sparing(&mut |_| *spared.next().expect("one for each")));
-    expect(&open(&disk)?.1, &run.may_be(moment))
+/// Cuts the power in one way, and says what of it had a part in all that the server read then, in the order of the reads.
+fn cut(run: &Run, moment: usize, contents: &Contents, sector: u64, way: &[usize]) -> Result<Vec<usize>, String> {
+    let mut parts = Vec::new();
+    let disk = MemoryDisk::new(contents.after_power_cut_sparing(sector, &mut |undecided| {
+        parts.push(undecided.what);
+        way[parts.len() - 1]
+    }));
+    let (opened, uses) = disk.watched(|| open(&disk));
+    expect(&opened?.1, &run.may_be(moment))?;
+    let shown = parts.iter().enumerate().filter_map(|(at, part)| Some((first_shown(*part, sector, &uses)?, at)));
+    let mut shown: Vec<_> = shown.collect();
+    shown.sort_unstable();
+    Ok(shown.into_iter().map(|(_, at)| at).collect())
 }
 
-/// For each of these, any number of its changes; `None` when that makes more than `ways_max`.
-fn every_way(undecided: &[usize], ways_max: usize) -> Option<Vec<Vec<usize>>> {
-    undecided.iter().try_fold(vec![Vec::new()], |ways, &changes| {
-        let longer = ways.iter().flat_map(|way| (0..=changes).map(move |spared| [way.as_slice(), &[spared]].concat()));
-        (ways.len() * (changes + 1) <= ways_max).then(|| longer.collect())
-    })
+/// The first use of the disk that may have shown what became of a part. Names show from the beginning.
+fn first_shown(part: Part, sector: u64, uses: &[(FileNumber, Use)]) -> Option<usize> {
+    let of = |file| uses.iter().enumerate().filter(move |(_, (used, _))| *used == file).map(|(at, (_, how))| (at, how));
+    match part {
+        Part::Name { is_lost } => (!is_lost).then_some(0),
+        Part::Length(file) | Part::Sector { file, lengthens: true, .. } => {
+            of(file).find_map(|(at, how)| (!matches!(how, Use::Written(_))).then_some(at))
+        }
+        Part::Sector { is_as_before: true, .. } => None,
+        Part::Sector { file, start, .. } => {
+            let end = start + sector;
+            let is_there = |how: &Use| !matches!(how, Use::Written(bytes) if bytes.start <= start && end <= bytes.end);
+            let is_read = |how: &Use| matches!(how, Use::Read(bytes) if bytes.start < end && start < bytes.end);
+            of(file).take_while(|(_, how)| is_there(how)).find_map(|(at, how)| is_read(how).then_some(at))
+        }
+    }
 }
 
-/// One is lost and all others are spared, or the other way round: for each, or for as many as make `ways_max`, evenly apart.
-fn each_by_itself(undecided: &[usize], ways_max: usize) -> Vec<Vec<usize>> {
-    let but = |place: usize, is_spared: bool| {
-        undecided
-            .iter()
-            .enumerate()
-            .map(|(at, changes)| if (at == place) == is_spared { *changes } else { 0 })
-            .collect()
-    };
-    let places = (0..undecided.len()).step_by((2 * undecided.len()).div_ceil(ways_max));
-    places.flat_map(|place| [but(place, false), but(place, true)]).collect()
+/// The ways that are left. A way says of each part how many of its changes are spared.
+struct Ways {
+    changes: Vec<usize>,
+    /// Each stands for all ways that agree with it in what it decides. No way is in two of them.
+    left: Vec<Vec<Option<usize>>>,
+}
+
+impl Ways {
+    /// All of them, for parts with so many changes.
+    fn of(changes: Vec<usize>) -> Ways {
+        Ways { left: vec![vec![None; changes.len()]], changes }
+    }
+
+    fn untried(&self) -> Option<Vec<usize>> {
+        Some(self.left.last()?.iter().map(|spared| spared.unwrap_or(0)).collect())
+    }
+
+    /// Takes that one away, with all that agree with it in the parts that mattered.
+    fn tried(&mut self, mattered: &[usize]) {
+        let mut decided = self.left.pop().expect("one was untried");
+        for &at in mattered {
+            if decided[at].is_none() {
+                for spared in 1..=self.changes[at] {
+                    decided[at] = Some(spared);
+                    self.left.push(decided.clone());
+                }
+                decided[at] = Some(0);
+            }
+        }
+    }
 }
 
 impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Tally { whole, in_part, cuts, failures } = self;
-        write!(
-            f,
-            "{cuts} power cuts: every way at {whole} moments, single sectors at {in_part}; {} failures",
-            failures.len()
-        )
+        write!(f, "{cuts} power cuts: every way at {whole} moments, some at {in_part}; {} failures", failures.len())
     }
 }
 
 #[test]
-fn ways_are_all_there_are_or_single_sectors() {
-    assert_eq!(every_way(&[1, 0, 2], 6).unwrap(), [[0, 0, 0], [0, 0, 1], [0, 0, 2], [1, 0, 0], [1, 0, 1], [1, 0, 2]]);
-    assert_eq!(every_way(&[1, 0, 2], 5), None);
-    assert_eq!(each_by_itself(&[1, 3, 2], 4), [[0, 3, 2], [1, 0, 0], [1, 3, 0], [0, 0, 2]]);
+fn of_ways_that_differ_in_nothing_that_matters_one_is_tried_and_all_others_are() {
+    let tried = |matters: fn(&[usize]) -> &'static [usize]| {
+        let (mut ways, mut tried) = (Ways::of(vec![1, 1, 2]), Vec::new());
+        while let Some(way) = ways.untried() {
+            ways.tried(matters(&way));
+            tried.push(way);
+        }
+        tried.sort();
+        tried
+    };
+    assert_eq!(tried(|_| &[2, 0]), [[0, 0, 0], [0, 0, 1], [0, 0, 2], [1, 0, 0], [1, 0, 1], [1, 0, 2]]);
+    assert_eq!(tried(|way| if way[0] == 1 { &[0, 1] } else { &[0] }), [[0, 0, 0], [1, 0, 0], [1, 1, 0]]);
+}
+
+/// What all of it rests on, held against the real store: with every part that did not matter changed, the same is read.
+#[test]
+fn what_did_not_matter_changes_nothing_that_a_server_reads() {
+    let (run, mut changed) = (Run::new(), 0);
+    run.each_moment(None, |moment, contents| {
+        let undecided = contents.undecided(512);
+        let way: Vec<usize> = undecided.iter().enumerate().map(|(at, one)| (at + moment) % (one.changes + 1)).collect();
+        let mattered = cut(&run, moment, contents, 512, &way).unwrap();
+        let another = |at: usize| (way[at] + usize::from(!mattered.contains(&at))) % (undecided[at].changes + 1);
+        let other: Vec<usize> = (0..way.len()).map(another).collect();
+        let reads = |way: &[usize]| {
+            let mut spared = way.iter();
+            let disk = MemoryDisk::new(contents.after_power_cut_sparing(512, &mut |_| *spared.next().unwrap()));
+            let ((_server, seen), mut uses) = disk.watched(|| open(&disk).unwrap());
+            // The database writes its pages in any order.
+            uses.retain(|(_, how)| !matches!(how, Use::Written(_)));
+            (seen, uses)
+        };
+        if other != way {
+            assert_eq!(reads(&way), reads(&other), "{}{way:?} and {other:?}", run.at(moment));
+            changed += 1;
+        }
+    });
+    assert!(changed > 100, "only at {changed} moments something did not matter");
 }

@@ -29,17 +29,26 @@ fn a_power_cut_at_any_moment_takes_nothing_that_was_acknowledged() {
     assert!(only.is_some() || tally.cuts >= POWER_CUTS, "{} power cuts", tally.cuts);
 }
 
-/// `CRASH_WAYS=4096 cargo test -p bulla-tests --test crash whichever -- --nocapture` tries more at each moment.
 #[test]
 fn whichever_sectors_a_power_cut_spares_it_takes_nothing_that_was_acknowledged() {
-    let ways_max = std::env::var("CRASH_WAYS").map_or(WAYS_MAX, |ways| ways.parse().expect("CRASH_WAYS is a number"));
     let run = Run::new();
-    let tally = every_way::sweep(&run, None, ways_max);
-    tell(&tally.to_string());
+    let tally = every_way::sweep(&run, None, 4_096, CUTS_ENOUGH);
+    tell(&format!("sectors of 4,096 bytes: {tally}"));
     assert!(tally.failures.is_empty(), "{}", tally.failures.join("\n"));
-    assert!(tally.whole > tally.in_part, "{tally}");
-    let lied_to = every_way::sweep(&run, Some(Lie { act: "vote", path: ".segment" }), 2);
+    assert_eq!(tally.in_part, 0, "{tally}");
+    let lied_to = every_way::sweep(&run, Some(Lie { act: "vote", path: ".segment" }), 4_096, 2);
     assert!(!lied_to.failures.is_empty(), "a vote that is not durable is found out");
+}
+
+/// A page of the database is read whole, also the sectors of it that mean nothing, so the ways of a commit stay too many.
+/// `CRASH_CUTS=65536 cargo test -p bulla-tests --test crash small_sectors -- --nocapture` tries more at each moment.
+#[test]
+fn small_sectors_tear_pages_and_that_takes_nothing_that_was_acknowledged() {
+    let cuts_max = std::env::var("CRASH_CUTS").map_or(CUTS_MAX, |cuts| cuts.parse().expect("CRASH_CUTS is a number"));
+    let tally = every_way::sweep(&Run::new(), None, 512, cuts_max);
+    tell(&format!("sectors of 512 bytes: {tally}"));
+    assert!(tally.failures.is_empty(), "{}", tally.failures.join("\n"));
+    assert!(tally.whole > 5 * tally.in_part, "{tally}");
 }
 
 /// Each of these disks says that something is durable which is not. A test that cannot tell would not tell a bug either.
@@ -86,5 +95,6 @@ fn what_is_overwritten_is_on_the_disk_before_its_name_goes() {
 
 /// What CI makes at least.
 const POWER_CUTS: usize = 10_000;
-/// At each moment.
-const WAYS_MAX: usize = 32;
+/// At one moment: far more than every way takes with large sectors, and what there is time for with small ones.
+const CUTS_ENOUGH: usize = 4_096;
+const CUTS_MAX: usize = 128;

@@ -1,11 +1,12 @@
 //! What a server keeps, on a disk in memory: opened as a node opens it, and looked at.
 
 use std::hash::{DefaultHasher, Hasher};
+use std::path::Path;
 
-use bulla_simulation::disk::contents::Node;
 use bulla_simulation::disk::{MemoryDisk, store_options};
 use bulla_simulation::voters::identities;
-use bulla_storage::{Identity, Ledger, StorageError, Store, identity};
+use bulla_storage::disk::{Access, Disk};
+use bulla_storage::{Identity, Ledger, StorageError, Store, StoreOptions, identity};
 
 /// A server that runs, or one that has not been founded yet.
 pub struct Server {
@@ -46,10 +47,10 @@ impl Server {
     pub fn start(&mut self) -> Result<(), StorageError> {
         self.store = None;
         let home = self.disk.path(HOME);
-        let store = match Store::open(&home, &self.identity, store_options()) {
-            Err(StorageError::Quarantined { .. }) => {
-                Store::open_quarantined(&home, &self.identity, store_options(), None)
-            }
+        // Two appends fill a segment.
+        let options = || StoreOptions { log_segment_bytes: 4_200, ..store_options() };
+        let store = match Store::open(&home, &self.identity, options()) {
+            Err(StorageError::Quarantined { .. }) => Store::open_quarantined(&home, &self.identity, options(), None),
             opened => opened,
         };
         self.store = Some(store?);
@@ -103,13 +104,14 @@ impl Server {
 
     /// The guard's files.
     fn signed(&self) -> String {
-        let contents = self.disk.contents();
         let mut digest = DefaultHasher::new();
         let mut lines = 0;
         for name in ["guard.log", "guard.corrections"] {
-            if let Some(Node::File(file)) = contents.node(&self.disk.path(HOME).join(name)) {
-                digest.write(contents.bytes(file));
-                lines += contents.bytes(file).len() / 128;
+            if let Ok(file) = self.disk.open(&Path::new(HOME).join(name), Access::Read) {
+                let mut bytes = vec![0; file.len().expect("it has power") as usize];
+                file.read(0, &mut bytes).expect("it has power");
+                digest.write(&bytes);
+                lines += bytes.len() / 128;
             }
         }
         format!("{lines} lines, {:016x}", digest.finish())

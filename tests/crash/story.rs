@@ -77,10 +77,10 @@ fn close_next(store: &Store) -> Result<Arc<ClosedTable>, StorageError> {
     Ok(ledger.close(height, closing).expect("it is the open table"))
 }
 
-/// Appends two entries, a small one and one of several pages.
+/// Appends two entries, a small one and one of several sectors: each of them doubles the ways in which it can be torn.
 pub fn append_next(store: &Store) -> Result<(), StorageError> {
     let next = store.raft_log().state().last.map_or(1, |last| last + 1);
-    store.raft_log().commit(&[entry(next, 50), entry(next + 1, 6_000)])
+    store.raft_log().commit(&[entry(next, 50), entry(next + 1, 2_500)])
 }
 
 /// Another vote than the one before.

@@ -1,8 +1,10 @@
 //! A disk in memory that loses power, fails and is full when it is told to.
 
 pub mod contents;
+mod file;
 
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -58,10 +60,23 @@ pub struct Done {
     pub change: Change,
 }
 
+/// How a file was used.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Use {
+    /// It was asked how long it is.
+    Measured,
+    /// These bytes of it were read.
+    Read(Range<u64>),
+    /// These were written.
+    Written(Range<u64>),
+}
+
 #[derive(Debug)]
 struct State {
     contents: Contents,
     done: Vec<Done>,
+    /// If somebody wants to know.
+    uses: Option<Vec<(FileNumber, Use)>>,
     trouble: Option<Trouble>,
     lie: Option<Lie>,
     /// How many changes were asked for since there is trouble.
@@ -76,7 +91,7 @@ impl MemoryDisk {
     /// A disk with this on it.
     pub fn new(contents: Contents) -> Self {
         let (done, trouble, lie, asked, failed, chance) = (Vec::new(), None, None, 0, None, Chance::new(0));
-        Self(Arc::new(Mutex::new(State { contents, done, trouble, lie, asked, failed, chance })))
+        Self(Arc::new(Mutex::new(State { contents, done, uses: None, trouble, lie, asked, failed, chance })))
     }
 
     /// A path on this disk.
@@ -92,6 +107,13 @@ impl MemoryDisk {
     /// Everything that was done to it so far.
     pub fn done(&self) -> Vec<Done> {
         self.state().done.clone()
+    }
+
+    /// Does something with it, and tells how that has used its files, in order.
+    pub fn watched<T>(&self, does: impl FnOnce() -> T) -> (T, Vec<(FileNumber, Use)>) {
+        self.state().uses = Some(Vec::new());
+        let done = does();
+        (done, self.state().uses.take().expect("nobody else takes them"))
     }
 
     /// How many changes that was.
@@ -186,6 +208,17 @@ impl State {
         }
     }
 
+    fn length(&mut self, file: FileNumber) -> io::Result<u64> {
+        self.used(file, Use::Measured);
+        Ok(self.powered()?.bytes(file).len() as u64)
+    }
+
+    fn used(&mut self, file: FileNumber, how: Use) {
+        if let Some(uses) = &mut self.uses {
+            uses.push((file, how));
+        }
+    }
+
     fn node(&self, path: &Path) -> io::Result<Node> {
         self.powered()?.node(path).ok_or_else(|| io::ErrorKind::NotFound.into())
     }
@@ -221,10 +254,10 @@ impl Disk for MemoryDisk {
     }
 
     fn look(&self, path: &Path) -> io::Result<Found> {
-        let state = self.state();
+        let mut state = self.state();
         Ok(match state.node(path)? {
             Node::Directory => Found::Directory,
-            Node::File(file) => Found::File { bytes: state.contents.bytes(file).len() as u64 },
+            Node::File(file) => Found::File { bytes: state.length(file)? },
         })
     }
 
@@ -305,11 +338,12 @@ impl OpenFile {
 
 impl StorageBackend for OpenFile {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.disk.state().powered()?.bytes(self.file).len() as u64)
+        self.disk.state().length(self.file)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let state = self.disk.state();
+        let mut state = self.disk.state();
+        state.used(self.file, Use::Read(offset..offset + out.len() as u64));
         let bytes = state.powered()?.bytes(self.file).get(offset as usize..).unwrap_or_default();
         let bytes = bytes.get(..out.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
         out.copy_from_slice(bytes);
@@ -325,6 +359,7 @@ impl StorageBackend for OpenFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.disk.state().used(self.file, Use::Written(offset..offset + data.len() as u64));
         self.change(Change::Edit(self.file, Edit::Write(offset, data.into())))
     }
 }

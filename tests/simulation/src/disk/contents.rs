@@ -12,6 +12,7 @@ use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::file::File;
 use crate::chance::Chance;
 
 /// Everything on a disk. A copy shares what it does not change.
@@ -67,6 +68,38 @@ pub enum Node {
 
 /// Files are numbered in the order in which they were made, and go on to exist without a name.
 pub type FileNumber = usize;
+
+/// One thing that a power cut decides on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Undecided {
+    /// What it is.
+    pub what: Part,
+    /// How many changes it has had since it was durable: the first few of them are spared, or none.
+    pub changes: usize,
+}
+
+/// Of what a disk holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Part {
+    /// A name in a directory.
+    Name {
+        /// Whether it is lost in any case, with an earlier one in that directory.
+        is_lost: bool,
+    },
+    /// The length that a file was given.
+    Length(FileNumber),
+    /// A sector of a file.
+    Sector {
+        /// Which file.
+        file: FileNumber,
+        /// Where in it the sector begins, bytes.
+        start: u64,
+        /// Whether the file may be longer for it.
+        lengthens: bool,
+        /// Whether it was written with nothing but what it held.
+        is_as_before: bool,
+    },
+}
 
 type Names = BTreeMap<PathBuf, Node>;
 
@@ -134,8 +167,8 @@ impl Contents {
     /// An fsync that fails: some of the bytes are on the disk, the others are never written. Until memory forgets them they
     /// are read as if they were there.
     pub fn fail_to_sync(&mut self, file: FileNumber, chance: &mut Chance) {
-        let file = &mut self.files[file];
-        file.durable = file.torn(&mut Luck::any(chance).shares(chance));
+        let (number, file) = (file, &mut self.files[file]);
+        file.durable = file.torn(number, SECTOR, &mut Luck::any(chance).shares(chance));
         file.unsynced.clear();
     }
 
@@ -150,30 +183,31 @@ impl Contents {
     /// What is there when the power is back.
     pub fn after_power_cut(&self, chance: &mut Chance) -> Self {
         let names = self.names_spared(&mut Luck::any(chance).shares(chance));
-        self.with_bytes_spared(names, &mut Luck::any(chance).shares(chance))
+        self.with_bytes_spared(names, SECTOR, &mut Luck::any(chance).shares(chance))
     }
 
-    /// All that a power cut decides on: for each name, sector and length that is not durable, how many changes it has had.
-    pub fn undecided(&self) -> Vec<usize> {
+    /// All that a power cut decides on: each name, sector of so many bytes, and length that is not durable.
+    pub fn undecided(&self, sector: u64) -> Vec<Undecided> {
         let mut undecided = Vec::new();
-        self.after_power_cut_sparing(&mut |changes| {
-            undecided.push(changes);
-            changes
+        self.after_power_cut_sparing(sector, &mut |one| {
+            undecided.push(one);
+            one.changes
         });
         undecided
     }
 
     /// What is there after the power cut that spares, of each of [`Contents::undecided`] in turn, as many changes as it is told.
-    pub fn after_power_cut_sparing(&self, share: &mut impl FnMut(usize) -> usize) -> Self {
-        self.with_bytes_spared(self.names_spared(share), share)
+    pub fn after_power_cut_sparing(&self, sector: u64, share: &mut impl FnMut(Undecided) -> usize) -> Self {
+        self.with_bytes_spared(self.names_spared(share), sector, share)
     }
 
-    fn names_spared(&self, share: &mut impl FnMut(usize) -> usize) -> Names {
+    fn names_spared(&self, share: &mut impl FnMut(Undecided) -> usize) -> Names {
         let mut names = self.durable_names.clone();
         let mut stale = BTreeSet::new();
         for naming in &self.unsynced_names {
             let directories = naming.directories();
-            match share(1) == 1 && directories.is_disjoint(&stale) {
+            let is_lost = !directories.is_disjoint(&stale);
+            match share(Undecided { what: Part::Name { is_lost }, changes: 1 }) == 1 && !is_lost {
                 true => naming.apply(&mut names),
                 false => stale.extend(directories),
             }
@@ -181,8 +215,9 @@ impl Contents {
         without_orphans(&names)
     }
 
-    fn with_bytes_spared(&self, names: Names, share: &mut impl FnMut(usize) -> usize) -> Self {
-        let files = self.files.iter().map(|file| File::new(file.torn(share))).collect();
+    fn with_bytes_spared(&self, names: Names, sector: u64, share: &mut impl FnMut(Undecided) -> usize) -> Self {
+        let files =
+            self.files.iter().enumerate().map(|(number, file)| File::new(file.torn(number, sector, share))).collect();
         Self { files, names: names.clone(), durable_names: names, unsynced_names: Vec::new() }
     }
 
@@ -245,124 +280,20 @@ impl Naming {
     }
 }
 
-#[derive(Debug, Clone, Default)]
-struct File {
-    seen: Arc<Vec<u8>>,
-    durable: Arc<Vec<u8>>,
-    /// Since the last fsync, in order.
-    unsynced: Vec<Edit>,
-}
-
-impl File {
-    fn new(bytes: Arc<Vec<u8>>) -> Self {
-        Self { seen: bytes.clone(), durable: bytes, unsynced: Vec::new() }
-    }
-
-    fn edit(&mut self, edit: &Edit) {
-        edit.apply(Arc::make_mut(&mut self.seen));
-        self.unsynced.push(edit.clone());
-    }
-
-    fn sync(&mut self) {
-        let unsynced = mem::take(&mut self.unsynced);
-        if !unsynced.is_empty() {
-            let durable = Arc::make_mut(&mut self.durable);
-            unsynced.iter().for_each(|edit| edit.apply(durable));
-        }
-    }
-
-    /// What is on the disk when only some of what was not synced has come there.
-    fn torn(&self, share: &mut impl FnMut(usize) -> usize) -> Arc<Vec<u8>> {
-        if self.unsynced.is_empty() {
-            return self.durable.clone();
-        }
-        // Memory is written sector by sector, each as it is at that moment: with the first few of its changes.
-        let mut changes: BTreeMap<u64, usize> = BTreeMap::new();
-        for (sector, _) in self.unsynced.iter().flat_map(Edit::sectors) {
-            *changes.entry(sector).or_default() += 1;
-        }
-        for count in changes.values_mut() {
-            *count = share(*count);
-        }
-        let lengths = share(self.unsynced.iter().filter(|edit| matches!(edit, Edit::SetLen(_))).count());
-        let (mut bytes, mut length, mut lengths_seen) = (self.durable.to_vec(), self.durable.len() as u64, 0);
-        for edit in &self.unsynced {
-            if let Edit::SetLen(to) = edit {
-                length = *to;
-                lengths_seen += 1;
-                if lengths_seen <= lengths {
-                    edit.apply(&mut bytes);
-                }
-            }
-            for (sector, piece) in edit.sectors() {
-                let left = changes.get_mut(&sector).expect("counted above");
-                if *left > 0 {
-                    *left -= 1;
-                    // Bytes past the end are there only if the file has become so long before.
-                    if piece.end() > bytes.len() as u64 {
-                        bytes.resize(length.max(piece.end()) as usize, 0);
-                    }
-                    piece.apply(&mut bytes);
-                }
-            }
-            length = length.max(edit.end());
-        }
-        Arc::new(bytes)
-    }
-}
-
-impl Edit {
-    fn apply(&self, bytes: &mut Vec<u8>) {
-        match self {
-            Self::SetLen(length) => bytes.resize(*length as usize, 0),
-            Self::Write(at, data) => {
-                let (start, end) = (*at as usize, self.end() as usize);
-                if bytes.len() < end {
-                    bytes.resize(end, 0);
-                }
-                bytes[start..end].copy_from_slice(data);
-            }
-        }
-    }
-
-    /// The sectors that it writes, and what of it goes there.
-    fn sectors(&self) -> Vec<(u64, Edit)> {
-        let Self::Write(at, data) = self else { return Vec::new() };
-        let mut sectors = Vec::new();
-        let mut start = *at;
-        while start < self.end() {
-            let end = (start / SECTOR + 1) * SECTOR;
-            let end = end.min(self.end());
-            let piece = &data[(start - at) as usize..(end - at) as usize];
-            sectors.push((start / SECTOR, Edit::Write(start, piece.into())));
-            start = end;
-        }
-        sectors
-    }
-
-    /// Where what it writes ends.
-    fn end(&self) -> u64 {
-        match self {
-            Self::Write(at, data) => at + data.len() as u64,
-            Self::SetLen(_) => 0,
-        }
-    }
-}
-
 impl Luck {
     fn any(chance: &mut Chance) -> Self {
         [Self::Nothing, Self::Everything, Self::Some, Self::Some][chance.below(4)]
     }
 
     /// Says of so many changes how many are spared: the first ones.
-    fn shares(self, chance: &mut Chance) -> impl FnMut(usize) -> usize {
-        move |count| match self {
+    fn shares(self, chance: &mut Chance) -> impl FnMut(Undecided) -> usize {
+        move |Undecided { changes, .. }| match self {
             Self::Nothing => 0,
-            Self::Everything => count,
-            Self::Some => chance.below(count + 1),
+            Self::Everything => changes,
+            Self::Some => chance.below(changes + 1),
         }
     }
 }
 
-/// What a disk writes whole or not at all, bytes.
+/// What a disk writes whole or not at all, bytes, unless another size is asked for.
 const SECTOR: u64 = 512;

@@ -2,13 +2,12 @@
 
 use bulla_client::{Client, ClientError, ClientOptions, PartyRequest, Stage};
 use bulla_tests::chaos::{ENOUGH, Load};
-use bulla_tests::processes::ProcessCluster;
 
-use crate::PROGRAM;
+use crate::apart;
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn five_servers_go_on_without_two_and_acknowledge_nothing_without_three() {
-    let mut cluster = ProcessCluster::prepare(PROGRAM, 5).await;
+    let mut cluster = apart(5).await;
     let mut config = cluster.config().clone();
     config.limits.request_ms_max = 1_000;
     for node_id in 1..=5 {

@@ -11,9 +11,9 @@ use bulla_tests::files;
 use bulla_tests::processes::ProcessCluster;
 use bulla_tests::rights::skipped;
 
-use crate::PROGRAM;
+use crate::apart;
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_leader_or_follower_that_is_killed_at_an_fsync_starts_again_and_nothing_acknowledged_is_lost() {
     let elect_soon = |config: &mut ClusterConfig| {
         (config.raft.heartbeat_ms, config.raft.election_ms_min, config.raft.election_ms_max) = (50, 400, 800);
@@ -41,7 +41,7 @@ async fn a_leader_or_follower_that_is_killed_at_an_fsync_starts_again_and_nothin
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_server_that_is_killed_at_each_fsync_of_its_start_in_turn_takes_part_without_being_rebuilt() {
     let mut cluster = start(|_| {}).await;
     let load = Load::start(&cluster.urls(), 2, 0).await;
@@ -69,7 +69,7 @@ async fn a_server_that_is_killed_at_each_fsync_of_its_start_in_turn_takes_part_w
     assert!(!told.contains("quarantined"), "a kill is no reason to be rebuilt:\n{told}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_server_that_is_killed_at_each_step_of_being_rebuilt_goes_on_with_it_and_has_everything() {
     let mut cluster = start(|_| {}).await;
     // Side data is made durable only where a payload is in it.
@@ -94,7 +94,7 @@ async fn a_server_that_is_killed_at_each_step_of_being_rebuilt_goes_on_with_it_a
     history.check_everywhere(&cluster).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_server_that_is_killed_while_it_destroys_a_payload_destroys_it_when_it_is_back() {
     let mut cluster = start(|config| config.storage.erase_ms_max = 1_000).await;
     for (number, (file, nth)) in ERASING.into_iter().enumerate() {
@@ -129,7 +129,7 @@ async fn a_server_that_is_killed_while_it_destroys_a_payload_destroys_it_when_it
 
 /// Three servers.
 async fn start(change: impl FnOnce(&mut ClusterConfig)) -> ProcessCluster {
-    let mut cluster = ProcessCluster::prepare(PROGRAM, 3).await;
+    let mut cluster = apart(3).await;
     cluster.reconfigure(change);
     for node_id in 1..=3 {
         cluster.start_server(node_id).await;
@@ -139,7 +139,7 @@ async fn start(change: impl FnOnce(&mut ClusterConfig)) -> ProcessCluster {
 
 /// Starts a server that is killed at the `nth` fsync of these files, or of any; all that it said until then.
 async fn doomed(cluster: &ProcessCluster, node_id: u64, files: &[PathBuf], nth: u32) -> Result<String, String> {
-    let through = doomed_at_fsync(files, nth).await?;
+    let through = [cluster.where_is(node_id), doomed_at_fsync(files, nth).await?].concat();
     let through: Vec<&str> = through.iter().map(String::as_str).collect();
     let ended = cluster.run_as(&through, &["serve", "--node", &node_id.to_string()]).await;
     let said = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();

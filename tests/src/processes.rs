@@ -1,4 +1,4 @@
-//! A cluster of real server processes on loopback, which can be killed and started again.
+//! A cluster of real server processes, which can be killed and started again.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -14,6 +14,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 
+use crate::cables::{Cables, host};
 use crate::embedded::{PATIENCE, until};
 
 /// Several `bulla serve` processes with mutual TLS between them. All end with it, however a test ends.
@@ -26,6 +27,8 @@ pub struct ProcessCluster {
     servers: BTreeMap<u64, Child>,
     /// The beginning of every command.
     through: Vec<String>,
+    /// Without them all servers are on loopback.
+    cables: Option<Cables>,
 }
 
 impl ProcessCluster {
@@ -54,10 +57,32 @@ impl ProcessCluster {
             config,
             servers: BTreeMap::new(),
             through: Vec::new(),
+            cables: None,
         };
         cluster.succeed(&["keygen", "--config", "cluster.toml", "--out", "keys"]).await;
         cluster.succeed(&["init", "--config", "cluster.toml", "--keys", "keys", "--all"]).await;
         cluster
+    }
+
+    /// From its next start on, every server is in a network of its own, at the end of one of these.
+    pub fn plug_into(&mut self, cables: Cables) {
+        self.cables = Some(cables);
+        self.reconfigure(|config| {
+            config.access.insecure = true;
+            for node in &mut config.nodes {
+                [node.http, node.peer] = [7600, 7700].map(|port| SocketAddr::from((host(node.id), port)).into());
+            }
+        });
+    }
+
+    /// Those that it was plugged into.
+    pub fn cables(&self) -> Option<&Cables> {
+        self.cables.as_ref()
+    }
+
+    /// The beginning of a command that runs in the network of a server.
+    pub fn where_is(&self, node_id: u64) -> Vec<String> {
+        self.cables.iter().flat_map(|cables| cables.at_the_end(node_id)).collect()
     }
 
     /// From its next start on, every server's configuration names one server more.
@@ -82,10 +107,9 @@ impl ProcessCluster {
         self.outdated = self.config.nodes.iter().map(|node| (node.id, earlier.clone())).collect();
     }
 
-    /// From their next start on, all servers but one run the release that was installed; the next time that one does.
-    pub fn upgrade(&mut self) {
-        let (stays, others) = (self.outdated.pop_first(), std::mem::take(&mut self.outdated));
-        self.outdated.extend(stays.filter(|_| !others.is_empty()));
+    /// From its next start on, a server runs the release that was installed.
+    pub fn upgrade(&mut self, node_id: u64) {
+        self.outdated.remove(&node_id);
     }
 
     /// From its next start on, every server has another configuration.
@@ -113,7 +137,9 @@ impl ProcessCluster {
     /// The same through a command that becomes the server, such as `prlimit --nofile=300`.
     pub async fn start_server_through(&mut self, through: &[&str], node_id: u64) {
         let own = Some(self.own_config(node_id)).filter(|own| own.exists());
-        let server = self.serve(through, node_id, &own.unwrap_or_else(|| "cluster.toml".into())).await;
+        let there = self.where_is(node_id);
+        let through: Vec<&str> = there.iter().map(String::as_str).chain(through.iter().copied()).collect();
+        let server = self.serve(&through, node_id, &own.unwrap_or_else(|| "cluster.toml".into())).await;
         self.servers.insert(node_id, server);
     }
 

@@ -14,6 +14,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use bulla_tests::arguments::Arguments;
+use bulla_tests::cables::Cables;
 use bulla_tests::chaos::{Report, Soak};
 use futures::FutureExt;
 
@@ -34,8 +35,9 @@ fn main() -> ExitCode {
     let earlier =
         arguments.value::<PathBuf>("--earlier").map(|file| file.canonicalize().expect("the file of --earlier"));
     let earlier = earlier.map(|file| file.display().to_string());
+    let cables = Cables::lay(servers as u64);
     let runtime = tokio::runtime::Runtime::new().expect("threads");
-    let report = runtime.block_on(soak(servers, earlier.as_deref(), rounds, time));
+    let report = runtime.block_on(soak(servers, earlier.as_deref(), cables, rounds, time));
     println!("{report}");
     if let Some(path) = arguments.value::<String>("--json") {
         std::fs::write(path, format!("{}\n", report.to_json())).expect("the file of --json can be written");
@@ -48,10 +50,16 @@ fn main() -> ExitCode {
 }
 
 /// So many rounds, or as many as begin in that time, and no further than the first that breaks a promise.
-async fn soak(servers: usize, earlier: Option<&str>, rounds: u64, time: Duration) -> Report {
+async fn soak(
+    servers: usize,
+    earlier: Option<&str>,
+    cables: Result<Cables, String>,
+    rounds: u64,
+    time: Duration,
+) -> Report {
     let began = Instant::now();
     let program = std::env::current_exe().expect("this program has a path").display().to_string();
-    let mut soak = Soak::start(&program, servers, earlier).await;
+    let mut soak = Soak::start(&program, servers, earlier, cables).await;
     let mut report = Report::default();
     for round in 1..=rounds {
         if began.elapsed() >= time {

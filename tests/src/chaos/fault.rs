@@ -37,6 +37,8 @@ pub enum Fault {
     LeaderSleeps,
     /// The leader and the others do not reach each other.
     LeaderCutOff,
+    /// The cable of the leader is pulled: also what its callers send vanishes, and nobody hangs up.
+    CablePulled,
     /// Nobody hears the leader, but it hears all.
     LeaderUnheard,
     /// Two followers do not reach each other.
@@ -71,7 +73,7 @@ pub enum Fault {
 
 impl Fault {
     /// All of them, in the order in which they happen.
-    pub const ALL: [Fault; 25] = [
+    pub const ALL: [Fault; 26] = [
         Fault::Nothing,
         Fault::HostileCallers,
         Fault::RollingRestart,
@@ -83,6 +85,7 @@ impl Fault {
         Fault::PowerCut,
         Fault::LeaderSleeps,
         Fault::LeaderCutOff,
+        Fault::CablePulled,
         Fault::LeaderUnheard,
         Fault::FollowersApart,
         Fault::LeaderApart,
@@ -116,8 +119,11 @@ impl Fault {
             Fault::Nothing => load.goes_on(MANY).await,
             Fault::RollingRestart => {
                 let failed = load.failed();
-                site.cluster.upgrade();
+                let stays_behind = site.stays_behind.take();
                 for node_id in site.servers() {
+                    if Some(node_id) != stays_behind {
+                        site.cluster.upgrade(node_id);
+                    }
                     site.cluster.stop_server(node_id).await;
                     load.goes_on(ENOUGH).await;
                     site.cluster.start_server(node_id).await;
@@ -160,6 +166,13 @@ impl Fault {
                     }
                 }
                 lasts().await;
+            }
+            Fault::CablePulled => {
+                site.is_cabled.clone()?;
+                let ((leader, _), cables) = (site.roles().await, site.cluster.cables().expect("it is cabled"));
+                cables.pull(leader);
+                lasts().await;
+                cables.plug_in(leader);
             }
             Fault::FollowersApart => {
                 let (leader, follower) = site.roles().await;

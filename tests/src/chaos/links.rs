@@ -1,7 +1,7 @@
 //! The network between the servers: what one sends another goes through here, and can be slow or not arrive.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,14 +35,14 @@ pub struct Links {
 }
 
 impl Links {
-    /// Joins servers that listen at these addresses.
-    pub async fn between(servers: &BTreeMap<u64, SocketAddr>) -> Links {
+    /// Joins servers that listen at these addresses, and reach this process `at` that one.
+    pub async fn between(servers: &BTreeMap<u64, SocketAddr>, at: Ipv4Addr) -> Links {
         let ways = servers.keys().flat_map(|from| servers.keys().map(move |to| (*from, *to)));
         let ways: Vec<Way> = ways.filter(|(from, to)| from != to).collect();
         let flows: BTreeMap<Way, _> = ways.iter().map(|way| (*way, watch::Sender::new(Flow::Open))).collect();
         let (flows, mut entrances, mut proxies) = (Arc::new(flows), BTreeMap::new(), JoinSet::new());
         for way in ways {
-            let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+            let listener = TcpListener::bind((at, 0)).await.expect("a free port");
             entrances.insert(way, listener.local_addr().expect("an address"));
             proxies.spawn(proxy(listener, servers[&way.1], way, flows.clone()));
         }

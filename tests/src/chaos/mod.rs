@@ -1,10 +1,8 @@
 //! Real servers that everything happens to while callers go on calling: once for each change, for hours in a soak.
 
 mod ailments;
-mod cables;
 mod fault;
 mod history;
-mod keeper;
 mod links;
 mod load;
 mod mishaps;
@@ -14,7 +12,6 @@ mod site;
 mod soak;
 
 pub use ailments::{doomed_at_fsync, fail_disk, hour_behind, kill_at_fsync, slow_disk};
-pub use cables::{Cables, host};
 pub use fault::{ENOUGH, Fault};
 pub use history::{Answered, Fared, History};
 pub use links::{Flow, Links};

@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use tokio::process::Command;
 
-use super::keeper::Keeper;
+use crate::keeper::Keeper;
 
 /// A disk where a directory is, for those who are started through it. It ends with the last of them.
 pub struct OwnDisk {

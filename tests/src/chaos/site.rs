@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fs::read_dir;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use super::links::Links;
 use super::own_disk::OwnDisk;
+use crate::cables::{Cables, SWITCH};
 use crate::processes::ProcessCluster;
 
 /// A running cluster of real processes.
@@ -17,22 +18,27 @@ pub struct Site {
     pub links: Links,
     /// What all of them have their data on, or why it is where everything else is.
     pub disk: Result<OwnDisk, String>,
+    /// Whether each is in a network of its own, or why all are on loopback.
+    pub is_cabled: Result<(), String>,
+    /// The one that keeps an earlier release when the others are upgraded, until they are started again the next time.
+    pub stays_behind: Option<u64>,
 }
 
 impl Site {
     /// Founds a ledger and starts all its servers. `program` is what [`ProcessCluster::start`] wants; until they are upgraded
     /// they run an `earlier` one, if there is one.
-    pub async fn start(program: &str, servers: usize, earlier: Option<&str>) -> Site {
+    pub async fn start(program: &str, servers: usize, earlier: Option<&str>, cables: Result<Cables, String>) -> Site {
         let mut cluster = ProcessCluster::prepare(earlier.unwrap_or(program), servers).await;
         cluster.install(program);
+        let is_cabled = cables.map(|cables| cluster.plug_into(cables));
         let disk = OwnDisk::in_place_of(&cluster.directory().join("data"), DISK_BYTES);
         if let Ok(disk) = &disk {
             cluster.run_through(disk.through(cluster.directory()));
         }
-        let address = |text: String| text.parse::<SocketAddr>().expect("a loopback address");
+        let address = |text: String| text.parse::<SocketAddr>().expect("an IP address");
         let peers: BTreeMap<u64, SocketAddr> =
             cluster.config().nodes.iter().map(|node| (node.id, address(node.peer.to_string()))).collect();
-        let links = Links::between(&peers).await;
+        let links = Links::between(&peers, if is_cabled.is_ok() { SWITCH } else { Ipv4Addr::LOCALHOST }).await;
         for from in peers.keys() {
             let mut config = cluster.config().clone();
             for node in config.nodes.iter_mut().filter(|node| node.id != *from) {
@@ -43,7 +49,7 @@ impl Site {
         for node_id in peers.keys() {
             cluster.start_server(*node_id).await;
         }
-        Site { cluster, links, disk }
+        Site { cluster, links, disk, is_cabled, stays_behind: Some(1) }
     }
 
     /// The leader that all agree on, and a follower.

@@ -6,6 +6,7 @@ use super::fault::Fault;
 use super::load::Load;
 use super::report::Report;
 use super::site::Site;
+use crate::cables::Cables;
 
 /// A cluster that lives through one round after the other.
 pub struct Soak {
@@ -16,9 +17,9 @@ pub struct Soak {
 impl Soak {
     /// Founds a ledger and starts its servers. `program` is what
     /// [`ProcessCluster::start`](crate::processes::ProcessCluster::start) wants; until they are upgraded they run an
-    /// `earlier` one, if there is one.
-    pub async fn start(program: &str, servers: usize, earlier: Option<&str>) -> Soak {
-        Soak { site: Site::start(program, servers, earlier).await, round: 0 }
+    /// `earlier` one, if there is one. Without `cables` they are on loopback, and no round is complete.
+    pub async fn start(program: &str, servers: usize, earlier: Option<&str>, cables: Result<Cables, String>) -> Soak {
+        Soak { site: Site::start(program, servers, earlier, cables).await, round: 0 }
     }
 
     /// Has every fault happen once while callers go on calling, then checks all that they were told. Sleeps and cuts last

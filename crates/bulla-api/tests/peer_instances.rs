@@ -10,7 +10,7 @@ use std::time::Duration;
 use bulla_api::keygen::{generate, install, load_peer_security};
 use bulla_api::peer::{LocalNode, PeerSecurity, TcpTransport};
 use bulla_node::config::{ClusterConfig, ClusterNode, Ports};
-use bulla_node::{Lane, PeerHandler, Transport, TransportError};
+use bulla_node::{Lane, PeerHandler, Transport, TransportError, dated_instance_id};
 use futures::FutureExt;
 use peer_ends::authority::Authority;
 use peer_ends::{Answering, Server, echo};
@@ -137,5 +137,5 @@ async fn keys_that_an_earlier_release_made_go_on_serving_and_speak_for_no_direct
     let server = first.serve(echo()).await;
     let caller = second.calls(&server);
     send(&caller, second.id, first.id).await.unwrap();
-    send(&caller, Uuid::now_v7(), first.id).await.unwrap_err();
+    send(&caller, dated_instance_id(Uuid::now_v7()), first.id).await.unwrap_err();
 }

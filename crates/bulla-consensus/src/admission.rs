@@ -64,7 +64,9 @@ impl Doorkeeper {
     /// Answers the server `from`, which claims to be this start of its directory. That is written down, unless it only asks
     /// whether it would be let in.
     pub(crate) async fn answer(self, from: NodeId, claimed: Incarnation, purpose: Purpose) -> Admission {
-        if self.fence.known().get(&from) != Some(&claimed) && self.another_answers_as(from, &claimed).await {
+        // One that was replaced is no double, or whoever has found it could fill the ledger with incidents.
+        let may_be_double = self.fence.known().get(&from) != Some(&claimed) && !self.fence.was_replaced(from, &claimed);
+        if may_be_double && self.another_answers_as(from, &claimed).await {
             self.tell_of_double(from, &claimed);
             return Admission::Doubled;
         }

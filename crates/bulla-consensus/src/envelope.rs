@@ -3,9 +3,9 @@
 //! ```text
 //!  message    request | from 40 | to 40, zero when not known | purpose 1
 //! ```
-//! The id of a directory with a certificate of its own is a UUID of version 7 (RFC 9562), and so says when it was made. Of two
-//! directories of one server the earlier one never takes the place of the later one: whoever finds a disk that was replaced has
-//! keys that are good for nothing. See decision 63.
+//! The id of a directory with a certificate of its own is a UUID of version 7 (RFC 9562) with a mark, and so says when it was made.
+//! Of two directories of one server the earlier one never takes the place of the later one: whoever finds a disk that was replaced
+//! has keys that are good for nothing. See decision 63.
 
 use bulla_storage::Incarnation;
 use uuid::{Uuid, Version};
@@ -60,14 +60,22 @@ impl CertifiedInstance {
     }
 }
 
+/// The id of a data directory that was made at the time of a new UUID of version 7.
+pub fn dated_instance_id(now: Uuid) -> Uuid {
+    Uuid::from_u128(now.as_u128() | MARK)
+}
+
 /// Whether one directory was made before another. Ids that do not say when are before all that do, and not before each other.
 pub(crate) fn is_earlier(instance_id: Uuid, other: Uuid) -> bool {
     dated(instance_id) < dated(other)
 }
 
 fn dated(instance_id: Uuid) -> Option<Uuid> {
-    Some(instance_id).filter(|id| id.get_version() == Some(Version::SortRand))
+    Some(instance_id).filter(|id| id.get_version() == Some(Version::SortRand) && id.as_u128() & MARK == MARK)
 }
+
+/// The last bits of an id that says a time. Earlier releases made ids of nothing but chance, of which one in 16 has any version.
+const MARK: u128 = 0xffff;
 
 #[cfg(test)]
 pub(crate) mod tests {
@@ -75,10 +83,11 @@ pub(crate) mod tests {
 
     /// The id of a directory that was made in this millisecond.
     pub(crate) fn made_at(ms: u64) -> Uuid {
-        uuid::Builder::from_unix_timestamp_millis(ms, &[9; 10]).into_uuid()
+        dated_instance_id(uuid::Builder::from_unix_timestamp_millis(ms, &[9; 10]).into_uuid())
     }
 
-    const UNDATED: Uuid = Uuid::from_bytes([0xff; 16]);
+    /// Of version 7 by chance.
+    const UNDATED: Uuid = Uuid::from_bytes([0x77; 16]);
 
     fn message(from: Uuid, to: Uuid) -> Vec<u8> {
         let start = |instance_id| Incarnation { number: 1, instance_id, run_id: Uuid::nil() };

@@ -56,6 +56,8 @@ mod queue_suite;
 mod rebuild;
 mod refill;
 mod refused;
+#[cfg(test)]
+mod replaced_suite;
 mod replay;
 mod response;
 mod roll_call;
@@ -82,7 +84,7 @@ mod waiting;
 mod wire;
 mod workers;
 
-pub use envelope::CertifiedInstance;
+pub use envelope::{CertifiedInstance, dated_instance_id};
 pub use erasure::ErasureStatus;
 pub use event::Event;
 pub use hand_over::HandOverError;

@@ -18,7 +18,7 @@ pub use bulla_consensus::{
     CertifiedInstance, ClusterStatus, Damaged, ErasureStatus, Event, HandOverError, Health, IncidentReport, Lane,
     LastEntry, LocalNetwork, LogLoad, MESSAGE_BYTES_MAX, MemberChange, MemberProgress, MemberStatus, MemberStep,
     MembershipError, NoPeers, NodeId, PeerHandler, QuarantineStatus, Role, ScrubRunning, ScrubStatus, ScrubbedPass,
-    SubmitError, Transport, TransportError, last_entry, take_tail,
+    SubmitError, Transport, TransportError, dated_instance_id, last_entry, take_tail,
 };
 pub use bulla_storage::identity as identity_files;
 pub use bulla_storage::tamper;

@@ -16,8 +16,7 @@ pub struct Identity {
     pub node_id: u64,
     /// The node's name in `genesis`.
     pub node_name: String,
-    /// Made once with the directory; two never share it. One of version 7 takes the place of no directory that was made later,
-    /// and any other of none with such an id.
+    /// Made once with the directory; two never share it. Where it has a certificate of its own, this says when it was made.
     pub instance_id: Uuid,
     /// The first leaf of the ledger, or, if it was restored, of the epoch that began then.
     pub genesis: ConfigLeaf,

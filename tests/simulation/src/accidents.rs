@@ -2,13 +2,14 @@
 
 use std::sync::atomic::Ordering;
 
+use bulla_consensus::dated_instance_id;
 use bulla_storage::Identity;
 use uuid::Builder;
 
 use super::TICK;
 use super::faults::Fault;
 use super::network::{Link, Quality};
-use super::world::{HOUR_US, World, at, is_newer, is_stormy};
+use super::world::{HOUR_US, World, at, is_dated, is_newer, is_stormy};
 use crate::disk::{MemoryDisk, Trouble};
 
 /// What passes.
@@ -125,7 +126,8 @@ impl World {
             Fault::DiskLost => {
                 self.servers[place].kill();
                 self.copies.remove(&place);
-                let instance_id = Builder::from_unix_timestamp_millis(self.tick, &[node_id as u8; 10]).into_uuid();
+                let now = Builder::from_unix_timestamp_millis(self.tick, &[node_id as u8; 10]).into_uuid();
+                let instance_id = if is_dated(self.seed) { dated_instance_id(now) } else { now };
                 let identity = Identity { instance_id, ..self.servers[place].identity.clone() };
                 self.servers[place].lose_disk(identity);
                 // Or somebody thinks that an empty directory will do.

@@ -390,6 +390,11 @@ pub(super) fn is_stormy(seed: u64) -> bool {
     seed % 16 == 8
 }
 
+/// Whether the id of a new directory says when it was made: in three runs of eight, likewise.
+pub(super) fn is_dated(seed: u64) -> bool {
+    seed % 8 >= 5
+}
+
 /// A server that the ledger has not.
 fn spare(founders: &[Identity]) -> Identity {
     let number = founders.len() as u8 + 1;

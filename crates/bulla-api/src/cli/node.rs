@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use bulla_node::Node;
+use bulla_node::{CertifiedInstance, Node};
 use clap::Subcommand;
 
 use super::exit::chain;
@@ -23,7 +23,7 @@ pub(crate) enum NodeCommand {
     ///
     /// It fetches everything from the others and takes part when it has it; nothing that was acknowledged is lost. `bulla cluster status` says what it waits for. Replace one server at a time.
     ///
-    /// The others take nothing from the lost directory any more and send it nothing, whoever has it. But it signs with the keys that the lost one had, and so can whoever has that disk: to be rid of those, or if DIR was lost with it, remove the server instead, and add one with a new id and new keys: `bulla cluster add --help`.
+    /// The others take nothing from the lost directory any more and send it nothing, whoever has it; unless DIR has no issuer.key, which earlier releases did not make. But it signs with the keys that the lost one had, and so can whoever has that disk: to be rid of those, or if DIR was lost with it, remove the server instead, and add one with a new id and new keys: `bulla cluster add --help`.
     #[command(verbatim_doc_comment)]
     Replace {
         /// The server, by its name or id in the configuration
@@ -48,7 +48,12 @@ impl NodeCommand {
             return Err(Failure::could_not(advice));
         }
         let was_restored = match install(&keys, node) {
-            Ok(identity) => identity.genesis.recovered_from.is_some(),
+            Ok(identity) => {
+                if CertifiedInstance(None).is(identity.instance_id) {
+                    eprintln!("{SAME_CERTIFICATE}");
+                }
+                identity.genesis.recovered_from.is_some()
+            }
             // It was set up anew, and refused.
             Err(KeyFilesError::Installed { .. }) => false,
             Err(error) => return Err(Failure::could_not(chain(&error))),
@@ -58,3 +63,6 @@ impl NodeCommand {
         Ok(Exit::Done)
     }
 }
+
+const SAME_CERTIFICATE: &str = "bulla: these keys are of an earlier release, and the lost disk has the same: if it may be in other \
+                                hands, remove this server and add one with a new id";

@@ -129,6 +129,17 @@ mod tests {
     use crate::peer::PeerTls;
 
     #[test]
+    fn a_server_that_is_added_to_a_ledger_of_an_earlier_release_is_believed() {
+        let node = LocalNode { ledger_id: Uuid::from_u128(7), node_id: 4 };
+        let authority = Authority::new(node.ledger_id).unwrap();
+        let without_issuers = certifying(format!("bulla ledger {}", node.ledger_id), 0);
+        let as_it_was = without_issuers.self_signed(authority.issuer.key()).unwrap().pem();
+        let issuer = authority.certify_issuer(node).unwrap();
+        let own = NodeIssuer::of_key(node, &issuer.key).unwrap().certify(Uuid::max()).unwrap();
+        PeerTls::from_pem(node, &(own.certificate + &issuer.certificate), &own.key, &as_it_was).unwrap();
+    }
+
+    #[test]
     fn the_issuer_of_a_node_is_believed_of_no_other_node_and_of_no_host() {
         let node = |node_id| LocalNode { ledger_id: Uuid::from_u128(7), node_id };
         let authority = Authority::new(node(1).ledger_id).unwrap();

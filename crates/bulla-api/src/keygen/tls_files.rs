@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use bulla_node::{Identity, identity_files};
+use bulla_node::{Identity, dated_instance_id, identity_files};
 use uuid::Uuid;
 
 use super::authority::{Certified, NodeIssuer};
@@ -26,7 +26,7 @@ pub fn load_peer_security(data: &Path, me: LocalNode) -> Result<PeerSecurity, Ke
 
 /// An id for a data directory that is made with the keys of a node. It says when that was, if a certificate will vouch for it.
 pub(super) fn new_instance_id(keys: &Path) -> Uuid {
-    if have_no_issuer(keys) { Uuid::new_v4() } else { Uuid::now_v7() }
+    if have_no_issuer(keys) { Uuid::new_v4() } else { dated_instance_id(Uuid::now_v7()) }
 }
 
 /// The keys that an earlier release made have one certificate for all directories of a node.

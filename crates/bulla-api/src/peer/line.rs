@@ -56,9 +56,15 @@ impl Line {
                     call.fail(error);
                 }
                 Ok(secured) => {
-                    refused = None;
                     let ended = self.converse(secured, call, &mut calls).await;
                     tracing::debug!(peer = self.to, lane = ?self.lane, why = %ended.why, "connection to peer ended");
+                    if matches!(ended.why, TransportError::Refused(_)) {
+                        // What answers there was replaced. The name may lead to the one in its place.
+                        self.known.clear();
+                        self.log_no_connection(&ended.why, &mut refused);
+                    } else {
+                        refused = None;
+                    }
                     // A peer that says hello and nothing else is not a peer that is back.
                     match ended.answered {
                         true => backoff.succeeded(),

@@ -94,6 +94,8 @@ impl Invariants {
     pub fn started(&mut self, server: &Server) -> Result<(), String> {
         self.acknowledged.started(server.node_id());
         self.erased.started(server.node_id());
+        self.plain.started(server.node_id());
+        self.receipts.started(server.node_id());
         self.raft.started(server.node_id());
         self.sealed_by_all.started(server)
     }

@@ -24,6 +24,10 @@ impl Default for Plain {
 }
 
 impl Plain {
+    pub fn started(&mut self, node_id: NodeId) {
+        self.sizes.remove(&node_id);
+    }
+
     /// Holds a server against it that has just started or applied something, however far behind: what each promise says of that.
     ///
     /// # Errors

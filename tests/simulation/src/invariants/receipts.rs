@@ -19,6 +19,10 @@ pub struct Receipts {
 }
 
 impl Receipts {
+    pub fn started(&mut self, node_id: NodeId) {
+        self.proven.remove(&node_id);
+    }
+
     /// Has a server prove the last record of a block that it has just sealed, or found sealed when it started.
     ///
     /// # Errors
@@ -28,7 +32,6 @@ impl Receipts {
         let stored_and_sealed = |ledger: &Ledger| ledger.sealed_height().min(ledger.durable().height);
         let Some((ledger, height)) = server.ledger().and_then(|ledger| Some((ledger, stored_and_sealed(ledger)?)))
         else {
-            self.proven.remove(&node_id);
             return Ok(Ok(0));
         };
         if self.proven.get(&node_id) == Some(&height) {

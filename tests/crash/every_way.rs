@@ -24,7 +24,7 @@ pub struct Tally {
 }
 
 /// Cuts the power of a disk whose sectors have so many bytes just before each fsync and at the end of each act: whatever a cut
-/// between those leaves, one of them leaves too. Each in every way, or `cuts_max` times.
+/// between those leaves, one of them leaves too. Each in every way, where that takes `cuts_max` cuts at most.
 pub fn sweep(run: &Run, lie: Option<Lie>, sector: u64, cuts_max: usize) -> Tally {
     let tally = Mutex::new(Tally::default());
     run.each_moment_in_threads(lie, |moment, contents| {
@@ -33,13 +33,21 @@ pub fn sweep(run: &Run, lie: Option<Lie>, sector: u64, cuts_max: usize) -> Tally
         if !syncs_next && run.acts[run.last_act(moment)].end != moment {
             return;
         }
-        let mut ways = Ways::of(contents.undecided(sector).iter().map(|one| one.changes).collect());
-        let (mut cuts, mut failure) = (0, None);
-        while let Some(way) = ways.untried().filter(|_| cuts < cuts_max && failure.is_none()) {
+        let all: Vec<usize> = contents.undecided(sector).iter().map(|one| one.changes).collect();
+        let (mut ways, mut cuts, mut failure) = (Ways::of(all.clone()), 0, None);
+        let mut try_one = |way: &[usize]| {
             cuts += 1;
-            match cut(run, moment, contents, sector, &way) {
-                Ok(mattered) => ways.tried(&mattered),
-                Err(what) => failure = Some(format!("{}{what}; spared {way:?}", run.at(moment))),
+            let failed = |what| failure = Some(format!("{}{what}; spared {way:?}", run.at(moment)));
+            cut(run, moment, contents, sector, way).map_err(failed).unwrap_or_default()
+        };
+        for _ in 0..cuts_max {
+            let Some(way) = ways.untried() else { break };
+            ways.tried(&try_one(&way));
+        }
+        // Those were alike in what is read first. So each part is also the only one that is lost.
+        if ways.untried().is_some() {
+            for at in try_one(&all) {
+                try_one(&[&all[..at], &[0], &all[at + 1..]].concat());
             }
         }
         let mut tally = tally.lock().expect("no panic");

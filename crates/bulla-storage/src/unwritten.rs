@@ -89,8 +89,7 @@ impl Unwritten {
     /// Writes the next rows of the oldest run, as many as it takes to keep up with so many new records.
     pub(crate) fn write_some(&mut self, changes: &mut Changes<'_>, records: u64) -> Result<(), StorageError> {
         let Some(oldest) = self.runs.first().cloned() else { return Ok(()) };
-        let share = (oldest.len() as u64 * records).div_ceil(RECORDS).max(oldest.len() as u64 / BLOCKS + 1);
-        let end = oldest.len().min(self.written + share as usize);
+        let end = oldest.len().min(self.written + share(oldest.len() as u64, records) as usize);
         oldest.write(changes, self.written..end)?;
         self.written = end;
         if end == oldest.len() {
@@ -205,6 +204,14 @@ impl Run {
     }
 }
 
+/// How many of the rows of a run are written with a block of so many records.
+///
+/// A large run changes nearly every page of its tables, however long it has gathered. So it is given more time, in which the next
+/// one gathers more for each page: as many records as it has rows.
+fn share(rows: u64, records: u64) -> u64 {
+    (rows * records).div_ceil(rows.clamp(RECORDS_MIN, RECORDS_MAX)).max(rows / BLOCKS + 1)
+}
+
 /// All of these runs as one, the oldest first.
 fn merged(runs: impl DoubleEndedIterator<Item = Arc<Run>>) -> Option<Arc<Run>> {
     runs.rev().reduce(|newer, older| Arc::new(older.and(&newer)))
@@ -217,8 +224,9 @@ fn joined(first: &[u8; 16], second: &[u8; 16]) -> [u8; 32] {
     key
 }
 
-/// Within so many records a run is written: some 90 MiB, of which a crash takes two at most.
-const RECORDS: u64 = 1 << 19;
+/// Within so many records a small run is written, and the largest: some 360 MiB, of which a crash takes two at most.
+const RECORDS_MIN: u64 = 1 << 19;
+const RECORDS_MAX: u64 = 1 << 21;
 
 /// Within so many blocks it is written, however few records these have: a start after a crash reads them.
 const BLOCKS: u64 = 256;
@@ -234,6 +242,13 @@ mod tests {
     use super::*;
     use crate::changes::WithUnwritten;
     use crate::rows::Rows;
+
+    #[test]
+    fn a_larger_run_is_given_more_blocks_and_none_more_than_a_start_may_read() {
+        let blocks = |rows: u64, records| rows.div_ceil(share(rows, records));
+        assert_eq!([20_000, 1 << 19, 1 << 20, 1 << 21, 1 << 23].map(|rows| blocks(rows, 1 << 16)), [8, 8, 16, 32, 32]);
+        assert_eq!([1, 1 << 23].map(|rows| blocks(rows, 1)), [1, BLOCKS]);
+    }
 
     #[test]
     fn a_row_is_read_as_it_was_last_whether_it_is_written_or_not() {

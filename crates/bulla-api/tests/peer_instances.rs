@@ -59,10 +59,9 @@ impl Directory {
     }
 }
 
-/// Sends node 1 a message that says it is from one directory and for another.
-async fn send(caller: &TcpTransport, from: Uuid, to: Uuid) -> Result<(), TransportError> {
-    let start = |directory: Uuid| [&[0; 8][..], directory.as_bytes(), &[0; 16]].concat();
-    let message = [start(from), start(to), vec![0]].concat();
+/// Sends node 1 a message that says it is from a directory, and for a start with this number.
+async fn send(caller: &TcpTransport, from: Uuid, to: u64) -> Result<(), TransportError> {
+    let message = [&[0; 8][..], from.as_bytes(), &[0; 16], &to.to_be_bytes(), &[0; 33]].concat();
     caller.call(1, Lane::Control, message.into(), Duration::from_secs(60)).await.map(drop)
 }
 
@@ -72,10 +71,10 @@ async fn the_keys_of_a_directory_speak_for_no_other_directory_of_its_server() {
     let (first, lost, new) = (ledger.directory(1, "first"), ledger.directory(2, "lost"), ledger.directory(2, "new"));
     let server = first.serve(echo()).await;
     let (thief, owner) = (lost.calls(&server), new.calls(&server));
-    send(&owner, new.id, first.id).await.unwrap();
-    let refused = send(&thief, new.id, first.id).await.unwrap_err().to_string();
+    send(&owner, new.id, 1).await.unwrap();
+    let refused = send(&thief, new.id, 1).await.unwrap_err().to_string();
     assert!(refused.contains("another data directory than the certificate"), "{refused}");
-    send(&thief, lost.id, first.id).await.expect("what its own name is worth is for the fence to say");
+    send(&thief, lost.id, 1).await.expect("what its own name is worth is for the fence to say");
 }
 
 #[tokio::test]
@@ -89,19 +88,19 @@ async fn the_keys_of_a_directory_end_no_connection_of_another_directory_of_its_s
     });
     let server = first.serve(Arc::new(answers_both_at_once)).await;
     let (thief, owner) = (lost.calls(&server), new.calls(&server));
-    tokio::try_join!(send(&owner, new.id, first.id), send(&thief, lost.id, first.id)).unwrap();
+    tokio::try_join!(send(&owner, new.id, 1), send(&thief, lost.id, 1)).unwrap();
 }
 
 #[tokio::test]
 async fn a_directory_is_sent_nothing_from_the_moment_that_it_is_known_to_be_replaced() {
     let ledger = Ledger::new();
-    let (lost, new, second) = (ledger.directory(1, "lost"), ledger.directory(1, "new"), ledger.directory(2, "second"));
-    let (thief, owner) = (lost.serve(echo()).await, new.serve(echo()).await);
+    let (lost, second) = (ledger.directory(1, "lost"), ledger.directory(2, "second"));
+    let thief = lost.serve(echo()).await;
     let caller = second.calls(&thief);
-    send(&caller, second.id, lost.id).await.unwrap();
-    let refused = send(&caller, second.id, new.id).await.unwrap_err().to_string();
+    send(&caller, second.id, 7).await.unwrap();
+    let of_a_later_directory = u64::MAX;
+    let refused = send(&caller, second.id, of_a_later_directory).await.unwrap_err().to_string();
     assert!(refused.contains("a data directory that was replaced"), "{refused}");
-    send(&second.calls(&owner), second.id, lost.id).await.expect("the new one is called before it is known");
 }
 
 #[test]
@@ -136,6 +135,6 @@ async fn keys_that_an_earlier_release_made_go_on_serving_and_speak_for_no_direct
     let (first, second) = (ledger.directory(1, "first"), ledger.directory(2, "second"));
     let server = first.serve(echo()).await;
     let caller = second.calls(&server);
-    send(&caller, second.id, first.id).await.unwrap();
-    send(&caller, dated_instance_id(Uuid::now_v7()), first.id).await.unwrap_err();
+    send(&caller, second.id, 1).await.unwrap();
+    send(&caller, dated_instance_id(Uuid::now_v7()), 1).await.unwrap_err();
 }

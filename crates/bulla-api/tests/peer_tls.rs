@@ -27,7 +27,8 @@ async fn nodes_of_one_ledger_talk() {
             let answer = call(&caller, lane, b"hello").await.unwrap();
             assert_eq!(answer, format!("{} {lane:?} hello", me.node_id));
         }
-        let big = vec![3; 5_000_000];
+        // Its end says whom it is from and for: nobody in particular.
+        let big = [vec![3; 5_000_000], vec![0; 100]].concat();
         assert_eq!(call(&caller, Lane::Append, &big).await.unwrap()["2 Append ".len()..], big);
     }
 }

@@ -64,9 +64,7 @@ impl Doorkeeper {
     /// Answers the server `from`, which claims to be this start of its directory. That is written down, unless it only asks
     /// whether it would be let in.
     pub(crate) async fn answer(self, from: NodeId, claimed: Incarnation, purpose: Purpose) -> Admission {
-        // One that was replaced is no double, or whoever has found it could fill the ledger with incidents.
-        let may_be_double = self.fence.known().get(&from) != Some(&claimed) && !self.fence.was_replaced(from, &claimed);
-        if may_be_double && self.another_answers_as(from, &claimed).await {
+        if self.fence.known().get(&from) != Some(&claimed) && self.another_answers_as(from, &claimed).await {
             self.tell_of_double(from, &claimed);
             return Admission::Doubled;
         }
@@ -101,7 +99,9 @@ impl Doorkeeper {
 
     /// The second process has the keys of a server, and nobody may be looking at its log.
     fn tell_of_double(&self, from: NodeId, claimed: &Incarnation) {
-        if !self.fence.refuse_double(claimed) {
+        // One that was replaced is told of once, or whoever has found it could fill the ledger with ever new starts.
+        let which = if self.fence.was_replaced(from, claimed) { claimed.instance_id } else { claimed.run_id };
+        if !self.fence.refuse_double(which) {
             return;
         }
         let server = self.settings.name_of(from).unwrap_or("a server");
@@ -109,7 +109,7 @@ impl Doorkeeper {
         if let Some(run) = &self.run {
             let what =
                 format!("a process asked to be let in as {server} while another one answered as it, and was refused");
-            run.report_incident(IncidentReport::over("server_doubled", server, claimed.run_id.as_bytes(), what));
+            run.report_incident(IncidentReport::over("server_doubled", server, which.as_bytes(), what));
         }
     }
 

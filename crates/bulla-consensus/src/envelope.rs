@@ -4,8 +4,10 @@
 //!  message    request | from 40 | to 40, zero when not known | purpose 1
 //! ```
 //! The id of a directory with a certificate of its own is a UUID of version 7 (RFC 9562) with a mark, and so says when it was made.
-//! Of two directories of one server the earlier one never takes the place of the later one: whoever finds a disk that was replaced
-//! has keys that are good for nothing. See decision 63.
+//! That bounds the numbers which its starts may have, and one that replaces it begins above them: whoever finds a disk that was
+//! replaced can name no start that counts. See decision 63.
+
+use std::ops::Range;
 
 use bulla_storage::Incarnation;
 use uuid::{Uuid, Version};
@@ -46,7 +48,7 @@ pub struct CertifiedInstance(pub Option<Uuid>);
 impl CertifiedInstance {
     /// Whether it is that of the directory with this id.
     pub fn is(self, instance_id: Uuid) -> bool {
-        self.0.map_or(dated(instance_id).is_none(), |certified| certified == instance_id)
+        self.0.map_or(made_ms(instance_id).is_none(), |certified| certified == instance_id)
     }
 
     /// Whether a message may be handed on that came from it: not one that names another directory as its sender.
@@ -56,7 +58,7 @@ impl CertifiedInstance {
 
     /// Whether it may be sent a message: not one whose sender knows that a later directory has taken its place.
     pub fn may_be_sent(self, message: &[u8]) -> bool {
-        Envelope::of(message).is_none_or(|envelope| !is_earlier(self.0.unwrap_or_default(), envelope.meant.instance_id))
+        Envelope::of(message).is_none_or(|envelope| !is_past(envelope.meant.number, self.0.unwrap_or_default()))
     }
 }
 
@@ -65,14 +67,25 @@ pub fn dated_instance_id(now: Uuid) -> Uuid {
     Uuid::from_u128(now.as_u128() | MARK)
 }
 
-/// Whether one directory was made before another. Ids that do not say when are before all that do, and not before each other.
-pub(crate) fn is_earlier(instance_id: Uuid, other: Uuid) -> bool {
-    dated(instance_id) < dated(other)
+/// Whether the number of a start is one that only a later directory than this can have.
+pub(crate) fn is_past(number: u64, instance_id: Uuid) -> bool {
+    number >= own_numbers(instance_id).end
 }
 
-fn dated(instance_id: Uuid) -> Option<Uuid> {
-    Some(instance_id).filter(|id| id.get_version() == Some(Version::SortRand) && id.as_u128() & MARK == MARK)
+/// Those that no earlier directory may have. Directories whose ids say no time share the lowest.
+pub(crate) fn own_numbers(instance_id: Uuid) -> Range<u64> {
+    let first = |ms: u64| ms.saturating_mul(STARTS_MAX).saturating_add(UNDATED_STARTS_MAX);
+    made_ms(instance_id).map_or(0..UNDATED_STARTS_MAX, |ms| first(ms)..first(ms + 1))
 }
+
+fn made_ms(instance_id: Uuid) -> Option<u64> {
+    let is_dated = instance_id.get_version() == Some(Version::SortRand) && instance_id.as_u128() & MARK == MARK;
+    is_dated.then_some((instance_id.as_u128() >> 80) as u64)
+}
+
+/// Of a directory that has replaced another: one every ten minutes for twenty years. The numbers last until the year 2500.
+const STARTS_MAX: u64 = 1 << 20;
+const UNDATED_STARTS_MAX: u64 = 1 << 32;
 
 /// The last bits of an id that says a time. Earlier releases made ids of nothing but chance, of which one in 16 has any version.
 const MARK: u128 = 0xffff;
@@ -89,8 +102,10 @@ pub(crate) mod tests {
     /// Of version 7 by chance.
     const UNDATED: Uuid = Uuid::from_bytes([0x77; 16]);
 
+    /// For a directory that has taken the place of another.
     fn message(from: Uuid, to: Uuid) -> Vec<u8> {
-        let start = |instance_id| Incarnation { number: 1, instance_id, run_id: Uuid::nil() };
+        let start =
+            |instance_id| Incarnation { number: own_numbers(instance_id).start, instance_id, run_id: Uuid::nil() };
         [&b"request"[..], &Envelope { claimed: start(from), meant: start(to), purpose: 0 }.encode()].concat()
     }
 

@@ -19,7 +19,7 @@ use futures::future::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::envelope::{ENVELOPE_BYTES, Envelope, is_earlier};
+use crate::envelope::{ENVELOPE_BYTES, Envelope, is_past};
 use crate::planted::Bug;
 use crate::settings::Settings;
 use crate::transport::{Lane, NodeId, Transport, TransportError};
@@ -105,15 +105,14 @@ pub(crate) enum Claim {
     Outdated { number: u64 },
 }
 
-/// Judges a claim by what is known of the server. One that `replaces` may come with another directory. Where
-/// it is known which of the two was made later, that one counts, whatever numbers either names.
+/// Judges a claim by what is known of the server. One that `replaces` may come with another directory.
 fn judge(known: Option<&Incarnation>, claimed: &Incarnation, replaces: bool) -> Claim {
+    let highest = known.map_or(0, |known| known.number).max(claimed.number);
     match known {
+        _ if is_past(highest, claimed.instance_id) => Claim::OtherDirectory,
         None => Claim::Newer,
         Some(known) if known == claimed => Claim::Known,
         Some(known) if known.instance_id != claimed.instance_id && !replaces => Claim::OtherDirectory,
-        Some(known) if is_earlier(claimed.instance_id, known.instance_id) => Claim::OtherDirectory,
-        Some(known) if is_earlier(known.instance_id, claimed.instance_id) => Claim::Newer,
         Some(known) if known.number >= claimed.number => Claim::Outdated { number: known.number },
         Some(_) => Claim::Newer,
     }
@@ -195,10 +194,10 @@ impl Fence {
         judge(self.known.read().expect(NO_PANIC).get(&from), claimed, false)
     }
 
-    /// Whether a later directory is known as the server `from`. Nothing that this one says is believed: anybody may have it.
+    /// Whether a later directory is known to have taken the place of this one. Nothing that this one says is believed: anybody may have it.
     pub(crate) fn was_replaced(&self, from: NodeId, claimed: &Incarnation) -> bool {
         let known = self.known.read().expect(NO_PANIC);
-        known.get(&from).is_some_and(|known| is_earlier(claimed.instance_id, known.instance_id))
+        known.get(&from).is_some_and(|known| is_past(known.number, claimed.instance_id))
     }
 
     /// Judges who claims to be the server `from`, and remembers it durably if it is let in.
@@ -217,9 +216,9 @@ impl Fence {
     }
 
     /// Counts a process that runs as a server which runs already; false when it was the last one too.
-    pub(crate) fn refuse_double(&self, claimed: &Incarnation) -> bool {
+    pub(crate) fn refuse_double(&self, which: Uuid) -> bool {
         let (count, last) = &mut *self.doubles.lock().expect(NO_PANIC);
-        let is_new = last.replace(claimed.run_id) != Some(claimed.run_id);
+        let is_new = last.replace(which) != Some(which);
         *count += u64::from(is_new);
         is_new
     }
@@ -288,7 +287,7 @@ impl Fence {
             Some(Purpose::Request) => {
                 // In this order: it has heard who was replaced before it is let in.
                 let (is_let_in, mine) = (self.is_let_in(), self.mine());
-                let is_outdated = !matches!(judge(Some(&meant), &mine, true), Claim::Known | Claim::Newer);
+                let is_outdated = meant.number > mine.number || (meant.number == mine.number && meant != mine);
                 if is_outdated && !self.was_replaced(from, &claimed) {
                     if is_let_in {
                         self.found_outdated(mine);

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::admission::{Admission, Memory};
 use crate::engine::SMALL_REQUEST;
+use crate::envelope::own_numbers;
 use crate::fence::{Fence, Purpose};
 use crate::log_store::LogEnd;
 use crate::membership::voters;
@@ -200,6 +201,12 @@ impl Introduction<'_> {
                         silent.push(self.name_of(peer));
                     }
                 }
+            }
+            // Above all that an earlier directory may name; but not before it was asked whether that one still runs.
+            let (mine, was_answered) = (self.fence.mine(), reached.is_some() || silent.is_empty());
+            let first = own_numbers(mine.instance_id).start;
+            if replaces && was_answered && mine.number < first {
+                reached = reached.max(Some(first));
             }
             if let Some(reached) = reached {
                 self.fence.rise_above(reached);

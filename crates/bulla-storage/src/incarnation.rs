@@ -13,8 +13,7 @@ use crate::text_version::expect_version;
 /// One start of one data directory of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Incarnation {
-    /// Grows with every start of the server, whichever directory it has: of two, the greater is the one that counts. Only a
-    /// directory that is known to be made later than the one before it begins anew.
+    /// Grows with every start of the server, whichever directory it has: of two, the greater is the one that counts.
     pub number: u64,
     /// The directory: see [`crate::Identity::instance_id`].
     pub instance_id: Uuid,

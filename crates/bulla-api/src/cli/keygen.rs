@@ -94,6 +94,7 @@ impl Keygen {
             format!(
                 "made the keys of {name}: take {path} to that server, and nowhere else\n\
                  next, there: bulla {next} --config {config} --node {id} --keys {path}, and bulla serve --config {config} --node {id}\n\
+                 then keep that directory off the server: it can replace it\n\
                  then, from anywhere: bulla cluster add {name}"
             )
         });

@@ -59,8 +59,7 @@ impl Line {
                     let ended = self.converse(secured, call, &mut calls).await;
                     tracing::debug!(peer = self.to, lane = ?self.lane, why = %ended.why, "connection to peer ended");
                     if matches!(ended.why, TransportError::Refused(_)) {
-                        // What answers there was replaced. The name may lead to the one in its place.
-                        self.known.clear();
+                        self.call_others_first().await;
                         self.log_no_connection(&ended.why, &mut refused);
                     } else {
                         refused = None;
@@ -123,6 +122,13 @@ impl Line {
             Ok(secured)
         });
         connected.await.unwrap_or_else(|_| Err(TransportError::Unreachable("connecting took too long".to_owned())))
+    }
+
+    /// What has answered last was replaced. The name may lead to the one in its place.
+    async fn call_others_first(&mut self) {
+        let replaced = self.known[0];
+        self.look_up().await.expect("it leads at least to where it did");
+        self.known.sort_by_key(|known| *known == replaced);
     }
 
     /// Finds out where the peer is now. A name that leads nowhere for the moment leads where it did.

@@ -1,6 +1,7 @@
 //! What must be true whatever happens: a file for each promise, which is looked at after every tick that can have broken it.
 
 mod acknowledged;
+mod at_most_once;
 mod conservation;
 mod erased;
 mod one_history;

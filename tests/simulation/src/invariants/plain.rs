@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use bulla_consensus::NodeId;
-use bulla_ledger::{Asset, Outcome, Position, ReferenceLedger};
+use bulla_ledger::{Asset, Position, ReferenceLedger};
 use bulla_storage::{Ledger, StorageError};
 
-use super::{Looked, conservation, one_holder};
+use super::{Looked, at_most_once, conservation, one_holder};
 use crate::server::Server;
 
 pub struct Plain {
@@ -54,12 +54,9 @@ impl Plain {
                 None => self.ledger.skip_leaf(),
                 Some(record) => {
                     let payload = ledger.payload(leaf_index)?;
-                    match self.ledger.submit(&record.transfer, payload.as_ref(), record.time_us) {
-                        Outcome::Accepted(_) => {}
-                        Outcome::AlreadyAccepted { leaf_index: first } => {
-                            return Ok(Err(format!("at most once: leaves {first} and {leaf_index} are one record")));
-                        }
-                        other => return Ok(Err(format!("by the rules: leaf {leaf_index} should be {other:?}"))),
+                    let outcome = self.ledger.submit(&record.transfer, payload.as_ref(), record.time_us);
+                    if let Err(broken) = at_most_once::check(leaf_index, &outcome) {
+                        return Ok(Err(broken));
                     }
                 }
             }

@@ -73,8 +73,9 @@ impl Refusal {
                  if it is not lost, start the server with that one"
             }
             Self::Earlier => {
-                "if that directory is lost, stop this server, see that its clock is right, remove this directory, and run \
-                 `bulla node replace` for it"
+                "if that directory is lost or unfinished, stop this server, see that its clock is right, remove this directory, \
+                 and run `bulla node replace` for it; if that one was made by a clock that was ahead, remove the server from \
+                 the ledger and add one with a new id"
             }
             Self::Doubled => "stop one of the two; if this one is to stay, start it again after that",
             Self::Forgotten(_) => "start this server again",

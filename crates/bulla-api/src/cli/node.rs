@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use bulla_node::{CertifiedInstance, Node};
+use bulla_node::{CertifiedInstance, Node, identity_files};
 use clap::Subcommand;
 
 use super::exit::chain;
@@ -23,7 +23,7 @@ pub(crate) enum NodeCommand {
     ///
     /// It fetches everything from the others and takes part when it has it; nothing that was acknowledged is lost. `bulla cluster status` says what it waits for. Replace one server at a time.
     ///
-    /// The others take nothing from the lost directory any more and send it nothing, whoever has it; unless DIR has no issuer.key, which earlier releases did not make. But it signs with the keys that the lost one had, and so can whoever has that disk: to be rid of those, or if DIR was lost with it, remove the server instead, and add one with a new id and new keys: `bulla cluster add --help`.
+    /// The others refuse the lost directory from then on, whoever has it, if this one is made anew and DIR has an issuer.key. But whoever has that disk has the keys that sign. If it may be in hostile hands, remove the server instead, and add one with a new id and new keys: `bulla cluster add --help`.
     #[command(verbatim_doc_comment)]
     Replace {
         /// The server, by its name or id in the configuration
@@ -47,18 +47,22 @@ impl NodeCommand {
                           backup restore BACKUP --all --keys NEW`";
             return Err(Failure::could_not(advice));
         }
-        let was_restored = match install(&keys, node) {
+        let failed = |error: &(dyn std::error::Error + 'static)| Failure::could_not(chain(error));
+        let (identity, was_restored) = match install(&keys, node) {
             Ok(identity) => {
-                if CertifiedInstance(None).is(identity.instance_id) {
-                    eprintln!("{SAME_CERTIFICATE}");
-                }
-                identity.genesis.recovered_from.is_some()
+                let was_restored = identity.genesis.recovered_from.is_some();
+                (identity, was_restored)
             }
             // It was set up anew, and refused.
-            Err(KeyFilesError::Installed { .. }) => false,
-            Err(error) => return Err(Failure::could_not(chain(&error))),
+            Err(KeyFilesError::Installed { .. }) => {
+                (identity_files::load(&node.data).map_err(|error| failed(&error))?, false)
+            }
+            Err(error) => return Err(failed(&error)),
         };
-        Node::replace(&node.data).map_err(|error| Failure::could_not(chain(&error)))?;
+        Node::replace(&node.data).map_err(|error| failed(&error))?;
+        if CertifiedInstance(None).is(identity.instance_id) {
+            eprintln!("{SAME_CERTIFICATE}");
+        }
         show_ready(&[node], &path, was_restored, printer);
         Ok(Exit::Done)
     }

@@ -4,7 +4,6 @@
 #![allow(dead_code)]
 
 pub mod authority;
-pub mod ledger;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

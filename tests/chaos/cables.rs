@@ -10,16 +10,18 @@ use crate::apart;
 async fn five_servers_go_on_without_two_whose_cables_are_pulled_and_agree_once_all_are_plugged_in() {
     let (cluster, load) = under_load(5).await;
     let Some(cables) = cluster.cables() else { return };
-    let leader = cluster.leader().await;
-    let follower = leader % 5 + 1;
-    cables.pull(leader);
-    load.goes_on(ENOUGH).await;
-    cables.pull(follower);
-    load.goes_on(ENOUGH).await;
-    cables.plug_in(leader);
-    load.goes_on(ENOUGH).await;
-    cables.plug_in(follower);
-    load.goes_on(ENOUGH).await;
+    for _ in 0..2 {
+        let leader = cluster.leader().await;
+        let follower = leader % 5 + 1;
+        cables.pull(leader);
+        load.goes_on(ENOUGH).await;
+        cables.pull(follower);
+        load.goes_on(ENOUGH).await;
+        cables.plug_in(leader);
+        load.goes_on(ENOUGH).await;
+        cables.plug_in(follower);
+        load.goes_on(ENOUGH).await;
+    }
     load.end().await.check_everywhere(&cluster).await;
 }
 

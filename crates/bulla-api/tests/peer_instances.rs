@@ -7,23 +7,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bulla_api::keygen::{generate, install, load_peer_security};
+use bulla_api::keygen::{install, load_peer_security};
 use bulla_api::peer::{LocalNode, PeerSecurity, TcpTransport};
-use bulla_node::config::{ClusterConfig, ClusterNode, Ports};
+use bulla_node::config::ClusterNode;
 use bulla_node::{Lane, PeerHandler, Transport, TransportError, dated_instance_id};
 use futures::FutureExt;
 use peer_ends::authority::Authority;
+use peer_ends::ledger::Ledger;
 use peer_ends::{Answering, Server, echo};
-use tempfile::TempDir;
 use tokio::sync::Barrier;
 use uuid::Uuid;
-
-/// The keys of three servers.
-struct Ledger {
-    home: TempDir,
-    config: ClusterConfig,
-    ledger_id: Uuid,
-}
 
 /// A data directory that is ready.
 struct Directory {
@@ -34,17 +27,10 @@ struct Directory {
 }
 
 impl Ledger {
-    fn new() -> Ledger {
-        let home = TempDir::new().unwrap();
-        let config = ClusterConfig::local(home.path(), &[Ports { http: 1, peer: 2 }; 3]);
-        let ledger_id = generate(&config, &home.path().join("keys")).unwrap().ledger_id;
-        Ledger { home, config, ledger_id }
-    }
-
     fn directory(&self, node_id: u64, name: &str) -> Directory {
-        let (data, node) = (self.home.path().join(name), LocalNode { ledger_id: self.ledger_id, node_id });
+        let (data, node) = (self.directory.path().join(name), self.node(node_id));
         let server = ClusterNode { data: data.clone(), ..self.config.node(node_id).unwrap().clone() };
-        let id = install(&self.home.path().join("keys"), &server).unwrap().instance_id;
+        let id = install(&self.keys_of(node_id), &server).unwrap().instance_id;
         Directory { node, id, security: load_peer_security(&data, node).unwrap(), data }
     }
 }
@@ -107,7 +93,7 @@ async fn a_directory_is_sent_nothing_from_the_moment_that_it_is_known_to_be_repl
 fn a_directory_does_not_start_with_the_certificate_of_another_and_holds_no_key_that_makes_one() {
     let ledger = Ledger::new();
     let (lost, new) = (ledger.directory(1, "lost"), ledger.directory(1, "new"));
-    let issuer = fs::read(ledger.home.path().join("keys/node-1/issuer.key")).unwrap();
+    let issuer = fs::read(ledger.keys_of(1).join("issuer.key")).unwrap();
     for file in fs::read_dir(lost.data.join("identity")).unwrap() {
         assert_ne!(fs::read(file.unwrap().path()).unwrap(), issuer);
     }
@@ -123,8 +109,8 @@ fn a_directory_does_not_start_with_the_certificate_of_another_and_holds_no_key_t
 async fn keys_that_an_earlier_release_made_go_on_serving_and_speak_for_no_directory_with_a_certificate_of_its_own() {
     let (ledger, authority) = (Ledger::new(), Authority::new());
     for node_id in [1, 2] {
-        let keys = ledger.home.path().join(format!("keys/node-{node_id}"));
-        let certified = authority.certify(LocalNode { ledger_id: ledger.ledger_id, node_id });
+        let keys = ledger.keys_of(node_id);
+        let certified = authority.certify(ledger.node(node_id));
         for (end, text) in [("key", &certified.key), ("crt", &certified.certificate)] {
             let file = keys.join("tls").with_extension(end);
             fs::rename(keys.join("issuer").with_extension(end), &file).unwrap();

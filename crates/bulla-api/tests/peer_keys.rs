@@ -7,42 +7,20 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use bulla_api::keygen::{KeyFilesError, NewKeys, generate, install, load_peer_security};
-use bulla_api::peer::LocalNode;
+use bulla_api::keygen::{KeyFilesError, generate, install, load_peer_security};
 use bulla_node::config::{ClusterConfig, Ports};
 use bulla_node::identity_files;
 use peer_ends::authority::{Authority, Certified};
+use peer_ends::ledger::Ledger;
 use tempfile::TempDir;
 
-/// Three servers and their keys, in a directory of their own.
-struct Ledger {
-    directory: TempDir,
-    config: ClusterConfig,
-    keys: NewKeys,
-}
-
 impl Ledger {
-    fn new() -> Ledger {
-        let directory = TempDir::new().unwrap();
-        let config = ClusterConfig::local(directory.path(), &[Ports { http: 1, peer: 2 }; 3]);
-        let keys = generate(&config, &directory.path().join("keys")).unwrap();
-        Ledger { directory, config, keys }
-    }
-
-    fn keys_of(&self, node_id: u64) -> PathBuf {
-        self.directory.path().join(format!("keys/node-{node_id}"))
-    }
-
     fn install(&self, keys_of: u64, as_node: u64) -> Result<bulla_node::Identity, KeyFilesError> {
         install(&self.keys_of(keys_of), self.config.node(as_node).unwrap())
     }
 
     fn data_of(&self, node_id: u64) -> &Path {
         &self.config.node(node_id).unwrap().data
-    }
-
-    fn node(&self, node_id: u64) -> LocalNode {
-        LocalNode { ledger_id: self.keys.ledger_id, node_id }
     }
 }
 

@@ -4,6 +4,7 @@
 #![allow(dead_code)]
 
 pub mod authority;
+pub mod ledger;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

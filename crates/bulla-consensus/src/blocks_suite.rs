@@ -10,6 +10,7 @@ use bulla_sealing::{ConfigLeaf, ConfigNode, SigningKey, cosign};
 use bulla_storage::{Batch, Closing, Finding, Identity, Item, Remedy, Store, StoreOptions, identity};
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use openraft::raft::AppendEntriesRequest;
 use tempfile::TempDir;
 use tokio::sync::{Notify, watch};
 use uuid::Uuid;
@@ -21,7 +22,8 @@ use crate::message::{self, Part, Reply, Request};
 use crate::replay::ReplayFrom;
 use crate::settings::Settings;
 use crate::transport::{Lane, NodeId, PeerHandler};
-use crate::types::{SnapshotManifest, SnapshotMeta, Vote};
+use crate::trio::MINUTE;
+use crate::types::{Entry, Payload, SnapshotManifest, SnapshotMeta, Vote};
 use crate::wire;
 use crate::workers::Workers;
 
@@ -159,6 +161,30 @@ async fn a_snapshot_that_is_sent_while_another_is_adopted_takes_nothing_from_it(
     }
     assert!(!receiver.has_stopped());
     assert_eq!(receiver.engine.store.ledger().durable().height, Some(39));
+}
+
+/// As in the seed 867390047561970: the leader has not heard that its entries came, and has purged them.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_whose_log_is_ahead_of_a_snapshot_goes_on_with_its_log() {
+    let pair = Pair::new();
+    let store = pair.open(1);
+    record(&store, 2);
+    let _sender = pair.start(1, store).await;
+    let receiver = pair.start(2, pair.open(2)).await;
+    let append = async |prev_log_id, entries, leader_commit| {
+        let rpc = AppendEntriesRequest { vote: Vote::new_committed(5, 1), prev_log_id, entries, leader_commit };
+        receiver.handle(1, Lane::Append, message::append(&rpc)).await
+    };
+
+    let blank = |index| Entry { log_id: wire::log_id(1, index), payload: Payload::Blank };
+    append(None, (0..=5).map(blank).collect(), None).await;
+    let (reply, _) = ask(&receiver, 1, &snapshot(1)).await;
+    assert!(matches!(reply, Reply::Snapshot { .. }), "{reply:?}");
+    assert_eq!(receiver.engine.store.ledger().durable().height, None, "no blocks are adopted");
+
+    let last = Some(wire::log_id(1, 5));
+    append(last, vec![], last).await;
+    receiver.engine.raft.wait(Some(MINUTE)).applied_index(Some(5), "all of its log").await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

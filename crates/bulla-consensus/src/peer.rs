@@ -79,13 +79,12 @@ impl Consensus {
                     last_membership: membership.try_into().map_err(told)?,
                 };
                 let alone = Arc::new(self.engine.pulling.clone().lock_owned().await);
-                let (raft, engine) = (raft.clone(), self.engine.clone());
+                let engine = self.engine.clone();
                 // A task of its own: a peer that hangs up must not let the next one in while this goes on, and what takes
                 // longer than a peer waits must not begin anew each time.
                 let install = tokio::spawn(async move {
                     engine.pull_good_blocks(from, &manifest, &alone).await.map_err(told)?;
-                    let snapshot = Snapshot { meta, snapshot: manifest };
-                    let installed = raft.install_full_snapshot(vote.into(), snapshot).await;
+                    let installed = engine.install(vote.into(), Snapshot { meta, snapshot: manifest }).await;
                     // Raft may have heard of another leader, and have none of it.
                     engine.end_rehearsal().await.map_err(told)?;
                     installed.map_err(told)

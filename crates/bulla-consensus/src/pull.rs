@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use bulla_storage::{Ledger, ReplayPoint, StorageError};
+use openraft::errors::RaftError;
+use openraft::raft::{AppendEntriesRequest, SnapshotResponse};
 use tokio::sync::OwnedMutexGuard;
 
 use crate::engine::{AskError, Engine};
@@ -10,7 +12,7 @@ use crate::fetch::Fetcher;
 use crate::message::Part;
 use crate::replay::ReplayFrom;
 use crate::transport::NodeId;
-use crate::types::SnapshotManifest;
+use crate::types::{Snapshot, SnapshotManifest, TypeConfig, Vote};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PullError {
@@ -67,6 +69,21 @@ impl Engine {
             self.stop.send_replace(true);
         }
         outcome
+    }
+
+    /// Hands Raft a snapshot whose blocks are staged. It takes none that its own log reaches already.
+    pub(crate) async fn install(
+        &self,
+        vote: Vote,
+        snapshot: Snapshot,
+    ) -> Result<SnapshotResponse<TypeConfig>, RaftError<TypeConfig>> {
+        // openraft sees that only by what it knows to be committed, and a new leader that has heard no answer has told it
+        // nothing of that. It would go back to the snapshot from later entries of the same leader.
+        let leader_commit = snapshot.meta.last_log_id;
+        self.raft
+            .append_entries(AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit })
+            .await?;
+        Ok(self.raft.install_full_snapshot(vote, snapshot).await?)
     }
 
     /// Takes back what was rehearsed and not adopted.

@@ -1,6 +1,6 @@
 //! A block is sealed only when every server that signs has it on its disk, and there it stays.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bulla_consensus::NodeId;
 use bulla_storage::{Ledger, StorageError};
@@ -16,8 +16,8 @@ pub struct SealedByAll {
     sealed: u64,
     /// How many of them each server has signed.
     signed: BTreeMap<NodeId, u64>,
-    /// Who lost what it had, and does not have it again yet.
-    forgetful: BTreeSet<NodeId>,
+    /// Who lost what it had, and does not have it again yet: so many blocks. Those that it had signed may be sealed later.
+    forgetful: BTreeMap<NodeId, u64>,
 }
 
 impl SealedByAll {
@@ -73,8 +73,8 @@ impl SealedByAll {
         let (node_id, signed) = (server.node_id(), self.signed.get(&server.node_id()).copied().unwrap_or(0));
         let stored = store.ledger().durable().height.map_or(0, |height| height + 1);
         let guarded = store.guard().last_height().map_or(0, |height| height + 1);
-        if self.forgetful.contains(&node_id) {
-            if stored.min(guarded) >= signed {
+        if let Some(had) = self.forgetful.get(&node_id) {
+            if stored.min(guarded) >= signed.max(*had) {
                 self.forgetful.remove(&node_id);
             }
             return Ok(());
@@ -91,6 +91,6 @@ impl SealedByAll {
     }
 
     pub fn lost_its_disk(&mut self, node_id: NodeId) {
-        self.forgetful.insert(node_id);
+        self.forgetful.insert(node_id, self.stored.get(&node_id).copied().unwrap_or(0));
     }
 }

@@ -74,12 +74,20 @@ impl Receipts {
             ReceiptAnswer::Ready(receipt) => receipt.to_text().expect("one without a payload is short"),
             other => return wrong(format!("{other:?}")),
         };
-        let mut policies = by.iter().rev().map(|config| Policy::from_config(config).expect("good keys"));
-        if !self.verified.contains(&text) && !policies.any(|policy| verify_receipt(text.as_bytes(), &policy).is_ok()) {
-            return wrong(format!("this does not verify: {text}"));
+        if self.verified.contains(&text) {
+            return Ok(Ok(1));
         }
-        self.verified.insert(text);
-        Ok(Ok(1))
+        let mut refusals = Vec::new();
+        for config in by.iter().rev() {
+            match verify_receipt(text.as_bytes(), &Policy::from_config(config).expect("good keys")) {
+                Ok(_) => {
+                    self.verified.insert(text);
+                    return Ok(Ok(1));
+                }
+                Err(why) => refusals.push(why.to_string()),
+            }
+        }
+        wrong(format!("this does not verify, {refusals:?}: {text}"))
     }
 }
 

@@ -12,6 +12,15 @@ impl Arguments {
         Self(std::env::args().skip(1).collect())
     }
 
+    /// Ends the process with 2, and says which names there are, when another one is among them. One that is misspelt would
+    /// have something else done than was meant, for a long time.
+    pub fn allow_only(&self, names: &[&str]) {
+        if let Some(other) = self.0.iter().find(|given| given.starts_with('-') && !names.contains(&given.as_str())) {
+            eprintln!("there is no {other}; there are {}", names.join(", "));
+            std::process::exit(2);
+        }
+    }
+
     /// All of them, in order.
     pub fn all(&self) -> &[String] {
         &self.0

@@ -30,6 +30,7 @@ fn main() -> ExitCode {
         Some("--rounds") => (number("--rounds").expect("it is there") as u64, Duration::MAX),
         _ => return bulla_api::main(),
     };
+    arguments.allow_only(&["--hours", "--rounds", "--servers", "--earlier", "--json"]);
     let servers = number("--servers").unwrap_or(3.0) as usize;
     // Servers are started in a directory of their own.
     let earlier =

@@ -13,6 +13,7 @@ use bulla_tests::sweep::{Flip, Original, State, Tally, every_bit, sample, sweep}
 
 fn main() -> ExitCode {
     let arguments = Arguments::given();
+    arguments.allow_only(&["--only", "--full", "--sample", "--seed", "--threads", "--one-by-one"]);
     let number = |name: &str, default: usize| arguments.value(name).unwrap_or(default);
     let only: String = arguments.value("--only").unwrap_or_default();
     let full = arguments.has("--full");

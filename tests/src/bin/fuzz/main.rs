@@ -19,6 +19,7 @@ use search::Search;
 
 fn main() -> ExitCode {
     let arguments = Arguments::given();
+    arguments.allow_only(&["--seconds", "--only", "--seed", "--keep", "--tried"]);
     let number = |name: &str| arguments.value::<u64>(name);
     let time = Duration::from_secs(number("--seconds").unwrap_or(60));
 

@@ -19,6 +19,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let arguments = Arguments::given();
+    arguments.allow_only(&["--seed", "--seeds", "--from", "--seconds", "--bug", "--json"]);
     let number = |name: &str| arguments.value::<u64>(name);
     let is_for_machines = arguments.has("--json");
 

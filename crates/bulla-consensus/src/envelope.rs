@@ -10,6 +10,7 @@
 use std::ops::Range;
 
 use bulla_storage::Incarnation;
+use bytes::{BufMut, Bytes, BytesMut};
 use uuid::{Uuid, Version};
 
 /// What the fence adds to a message, in bytes.
@@ -33,8 +34,13 @@ impl Envelope {
         Some(Envelope { claimed, meant: Incarnation::decode(meant), purpose: *purpose })
     }
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        [&self.claimed.encode()[..], &self.meant.encode(), &[self.purpose]].concat()
+    /// A request with this at its end. Long ones leave room for it, and are not copied.
+    pub(crate) fn around(&self, request: Bytes) -> Bytes {
+        let mut message = BytesMut::from(request);
+        message.put_slice(&self.claimed.encode());
+        message.put_slice(&self.meant.encode());
+        message.put_u8(self.purpose);
+        message.freeze()
     }
 }
 
@@ -103,10 +109,10 @@ pub(crate) mod tests {
     const UNDATED: Uuid = Uuid::from_bytes([0x77; 16]);
 
     /// For a directory that has taken the place of another.
-    fn message(from: Uuid, to: Uuid) -> Vec<u8> {
+    fn message(from: Uuid, to: Uuid) -> Bytes {
         let start =
             |instance_id| Incarnation { number: own_numbers(instance_id).start, instance_id, run_id: Uuid::nil() };
-        [&b"request"[..], &Envelope { claimed: start(from), meant: start(to), purpose: 0 }.encode()].concat()
+        Envelope { claimed: start(from), meant: start(to), purpose: 0 }.around("request".into())
     }
 
     #[test]

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use bulla_storage::disk::DiskPath;
 use bulla_storage::{Incarnation, StorageError, Store, incarnation};
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
@@ -264,10 +264,7 @@ impl Fence {
     fn envelop(&self, to: NodeId, purpose: Purpose, request: Bytes) -> Bytes {
         let nobody = Incarnation::decode(&[0; Incarnation::LEN]);
         let meant = self.known.read().expect(NO_PANIC).get(&to).copied().unwrap_or(nobody);
-        // Requests leave room for this, so nothing long is copied.
-        let mut message = request.try_into_mut().unwrap_or_else(|shared| BytesMut::from(&shared[..]));
-        message.put_slice(&Envelope { claimed: self.mine(), meant, purpose: purpose as u8 }.encode());
-        message.freeze()
+        Envelope { claimed: self.mine(), meant, purpose: purpose as u8 }.around(request)
     }
 
     /// Opens a message of the peer `from`. What is new about the peer is remembered first.
@@ -413,12 +410,11 @@ mod tests {
         let identity = new_identity(&directory);
         let store = Store::open(directory.path(), &identity, StoreOptions::default()).unwrap();
         let fence = fence(&directory, &store);
-        let message = |from: Incarnation, to: [u8; Incarnation::LEN]| {
-            Bytes::from([&b"request"[..], &from.encode(), &to, &[Purpose::Request as u8]].concat())
-        };
-        let (anybody, taken) = ([0; Incarnation::LEN], || Arrived::Request(Bytes::from_static(b"request")));
+        let message =
+            |claimed, meant| Envelope { claimed, meant, purpose: Purpose::Request as u8 }.around("request".into());
+        let (anybody, taken) = (Incarnation::decode(&[0; _]), || Arrived::Request(Bytes::from_static(b"request")));
         assert_eq!(fence.arrive(2, message(start(3, 1, 30), anybody)).await, taken());
-        assert_eq!(fence.arrive(2, message(start(4, 1, 40), fence.mine().encode())).await, taken());
+        assert_eq!(fence.arrive(2, message(start(4, 1, 40), fence.mine())).await, taken());
         assert_eq!(fence.arrive(2, message(start(3, 1, 30), anybody)).await, Arrived::Failed(MAY_BE_OLD));
         fence.let_in();
         assert_eq!(fence.arrive(2, message(start(3, 1, 30), anybody)).await, Arrived::Refused);
@@ -427,7 +423,7 @@ mod tests {
 
         let mut later = fence.mine();
         later.number += 1;
-        assert!(matches!(fence.arrive(2, message(start(4, 1, 40), later.encode())).await, Arrived::Failed(_)));
+        assert!(matches!(fence.arrive(2, message(start(4, 1, 40), later)).await, Arrived::Failed(_)));
         assert!(!fence.is_let_in(), "somebody knows a later start of this server");
     }
 
@@ -438,9 +434,9 @@ mod tests {
         let store = Store::open(directory.path(), &identity, StoreOptions::default()).unwrap();
         let fence = fence(&directory, &store);
         fence.let_in();
-        let arrive = async |from: Incarnation| {
-            let envelope = [&from.encode()[..], &[0; Incarnation::LEN], &[Purpose::Request as u8]].concat();
-            fence.arrive(2, envelope.into()).await
+        let arrive = async |claimed| {
+            let envelope = Envelope { claimed, meant: Incarnation::decode(&[0; _]), purpose: Purpose::Request as u8 };
+            fence.arrive(2, envelope.around(Bytes::new())).await
         };
         assert_eq!(arrive(start(4, 1, 40)).await, Arrived::Request(Bytes::new()));
         assert_eq!(arrive(start(5, 2, 50)).await, Arrived::Request(Bytes::new()), "it took the other one's place");

@@ -44,7 +44,7 @@ fn found() -> Incarnation {
 }
 
 async fn request(fence: &Arc<Fence>, claimed: Incarnation, meant: Incarnation) -> Arrived {
-    fence.arrive(2, Envelope { claimed, meant, purpose: Purpose::Request as u8 }.encode().into()).await
+    fence.arrive(2, Envelope { claimed, meant, purpose: Purpose::Request as u8 }.around(Bytes::new())).await
 }
 
 #[tokio::test]

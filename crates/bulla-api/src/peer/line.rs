@@ -326,4 +326,14 @@ mod tests {
         line.connect().await.expect("the second one answers");
         assert_eq!(line.known, [second, first], "it is called first the next time");
     }
+
+    #[tokio::test]
+    async fn after_a_replaced_directory_has_answered_the_name_is_followed_to_where_it_leads_now() {
+        let [replaced, new] = ["192.0.2.1:7700", "192.0.2.2:7700"].map(|address| address.parse().unwrap());
+        let (me, lane) = (LocalNode { ledger_id: Uuid::from_u128(1), node_id: 2 }, Lane::Control);
+        let address = "192.0.2.2:7700".parse().unwrap();
+        let mut line = Line { me, to: 1, address, known: vec![replaced], lane, security: PeerSecurity::Insecure };
+        line.call_others_first().await;
+        assert_eq!(line.known, [new]);
+    }
 }

@@ -3,7 +3,7 @@
 use std::fs;
 
 use bulla_api::keygen::load_peer_security;
-use bulla_api::peer::LocalNode;
+use bulla_node::identity_files;
 use bulla_tests::processes::ProcessCluster;
 use expect_test::{Expect, expect};
 
@@ -27,8 +27,8 @@ async fn check(cluster: &ProcessCluster, file: &str, content: Option<Vec<u8>>, e
         }
     }
     cluster.succeed(&["init", "--config", "cluster.toml", "--keys", "keys", "--node", "1"]).await;
-    let me = LocalNode { ledger_id: cluster.policy().ledger_id(), node_id: 1 };
-    load_peer_security(&cluster.config().nodes[0].data, me).unwrap();
+    let data = &cluster.config().nodes[0].data;
+    load_peer_security(data, &identity_files::load(data).unwrap()).unwrap();
 }
 
 #[tokio::test]

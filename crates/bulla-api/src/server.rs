@@ -41,13 +41,12 @@ impl Server {
     /// When it cannot run as the configuration has it; the message says what to do.
     pub(crate) async fn open(config: &ClusterConfig, me: &ClusterNode, identity: &Identity) -> Result<Server, Failure> {
         let failed = |error: &(dyn std::error::Error + 'static)| Failure::could_not(chain(error));
-        let local = LocalNode { ledger_id: identity.genesis.members_id(), node_id: me.id };
-        let security = security(config, me, local)?;
+        let security = security(config, me, identity)?;
         let access = Access { peers_end: security.certificate().and_then(end_of), ..access(config, me)? };
 
         let http = Port::take(&me.http, "clients").await?;
         let peers = Port::take(&me.peer, "the other servers").await?;
-        let (node, peers) = open(config, me, local, security, peers).await?;
+        let (node, peers) = open(config, me, identity.into(), security, peers).await?;
         let witnesses = Witnesses::open(&config.witnesses, &me.data, &node.policy()).map_err(|error| failed(&error))?;
         let timestamps = Timestamps::open(config.timestamp.as_ref(), &me.data).map_err(|error| failed(&error))?;
         node.add_annex(Arc::new(witnesses.clone()));
@@ -80,11 +79,11 @@ impl Server {
     }
 }
 
-fn security(config: &ClusterConfig, me: &ClusterNode, local: LocalNode) -> Result<PeerSecurity, Failure> {
+fn security(config: &ClusterConfig, me: &ClusterNode, identity: &Identity) -> Result<PeerSecurity, Failure> {
     if config.peer.insecure {
         return Ok(PeerSecurity::Insecure);
     }
-    load_peer_security(&me.data, local).map_err(|error| Failure::could_not(chain(&error)))
+    load_peer_security(&me.data, identity).map_err(|error| Failure::could_not(chain(&error)))
 }
 
 /// Who may call, unless others may read the keys with which this server signs: then nothing that it says proves anything.

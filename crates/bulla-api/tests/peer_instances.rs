@@ -10,7 +10,7 @@ use std::time::Duration;
 use bulla_api::keygen::{install, load_peer_security};
 use bulla_api::peer::{LocalNode, PeerSecurity, TcpTransport};
 use bulla_node::config::ClusterNode;
-use bulla_node::{Lane, PeerHandler, Transport, TransportError, dated_instance_id};
+use bulla_node::{Lane, PeerHandler, Transport, TransportError, dated_instance_id, identity_files};
 use futures::FutureExt;
 use peer_ends::authority::Authority;
 use peer_ends::ledger::Ledger;
@@ -28,10 +28,11 @@ struct Directory {
 
 impl Ledger {
     fn directory(&self, node_id: u64, name: &str) -> Directory {
-        let (data, node) = (self.directory.path().join(name), self.node(node_id));
+        let data = self.directory.path().join(name);
         let server = ClusterNode { data: data.clone(), ..self.config.node(node_id).unwrap().clone() };
-        let id = install(&self.keys_of(node_id), &server).unwrap().instance_id;
-        Directory { node, id, security: load_peer_security(&data, node).unwrap(), data }
+        let identity = install(&self.keys_of(node_id), &server).unwrap();
+        let security = load_peer_security(&data, &identity).unwrap();
+        Directory { node: self.node(node_id), id: identity.instance_id, security, data }
     }
 }
 
@@ -100,7 +101,7 @@ fn a_directory_does_not_start_with_the_certificate_of_another_and_holds_no_key_t
     for name in ["identity/tls.key", "identity/tls.crt"] {
         fs::copy(lost.data.join(name), new.data.join(name)).unwrap();
     }
-    let refused = load_peer_security(&new.data, new.node).unwrap_err();
+    let refused = load_peer_security(&new.data, &identity_files::load(&new.data).unwrap()).unwrap_err();
     let why = std::error::Error::source(&refused).unwrap().to_string();
     assert_eq!(why, "the certificate is that of another data directory");
 }

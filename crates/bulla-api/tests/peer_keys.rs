@@ -146,7 +146,7 @@ fn an_install_that_was_cut_off_is_completed_as_the_same_instance() {
         fs::remove_file(directory.join(name)).unwrap();
     }
     assert_eq!(ledger.install(1, 1).unwrap(), identity);
-    load_peer_security(ledger.data_of(1), ledger.node(1)).unwrap();
+    load_peer_security(ledger.data_of(1), &identity).unwrap();
 }
 
 #[test]
@@ -232,20 +232,21 @@ fn a_damaged_file_is_named_with_what_to_do() {
 #[test]
 fn tls_that_was_not_installed_is_asked_for() {
     let ledger = Ledger::new();
-    expect_error(load_peer_security(ledger.data_of(1), ledger.node(1)), &["tls.key", "is missing", "bulla init"]);
+    let second = ledger.install(2, 2).unwrap();
+    expect_error(load_peer_security(ledger.data_of(1), &second), &["tls.key", "is missing", "bulla init"]);
     ledger.install(1, 1).unwrap();
-    expect_error(load_peer_security(ledger.data_of(1), ledger.node(2)), &["TLS files", "bulla init"]);
+    expect_error(load_peer_security(ledger.data_of(1), &second), &["TLS files", "bulla init"]);
 }
 
 #[test]
 fn a_machine_whose_clock_is_behind_is_told_to_set_it_and_to_keep_its_keys() {
     let ledger = Ledger::new();
-    ledger.install(1, 1).unwrap();
+    let identity = ledger.install(1, 1).unwrap();
     let authority = Authority::new();
     let Certified { certificate, key } = authority.certify_from(2999, ledger.node(1));
     for (name, text) in [("tls.crt", &certificate), ("tls.key", &key), ("ca.crt", &authority.certificate)] {
         fs::write(ledger.data_of(1).join("identity").join(name), text).unwrap();
     }
-    let refused = load_peer_security(ledger.data_of(1), ledger.node(1)).unwrap_err().to_string();
+    let refused = load_peer_security(ledger.data_of(1), &identity).unwrap_err().to_string();
     assert!(refused.contains("set this machine's clock") && !refused.contains("move"), "{refused}");
 }

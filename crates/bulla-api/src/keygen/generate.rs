@@ -10,7 +10,6 @@ use super::authority::Authority;
 use super::files::{Access, make_directory, sync_directory, write_new};
 use super::{AUTHORITY_CERTIFICATE, AUTHORITY_KEY, GENESIS, ISSUER_CERTIFICATE, ISSUER_KEY, LOG_KEY, NODE_KEY};
 use super::{KeyFilesError, clients, node_directory, seed};
-use crate::peer::LocalNode;
 
 /// The keys of a new ledger, as they were written.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,7 +88,7 @@ pub(super) fn write_node(
     directory: &Path,
 ) -> Result<(), KeyFilesError> {
     make_directory(directory)?;
-    let issuer = authority.certify_issuer(LocalNode { ledger_id: identity.genesis.members_id(), node_id: node.id })?;
+    let issuer = authority.certify_issuer(identity.into())?;
     seed::write(&directory.join(NODE_KEY), &identity.node_key)?;
     seed::write(&directory.join(LOG_KEY), &identity.log_key)?;
     write_new(&directory.join(GENESIS), &identity.genesis.encode(), Access::Public)?;

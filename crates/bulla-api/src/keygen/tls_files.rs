@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use bulla_node::{Identity, dated_instance_id, identity_files};
+use bulla_node::{Identity, dated_instance_id};
 use uuid::Uuid;
 
 use super::authority::{Certified, NodeIssuer};
@@ -12,16 +12,15 @@ use super::{AUTHORITY_CERTIFICATE, COPY_KEYS, INSTALL_KEYS, KeyFilesError};
 use super::{ISSUER_CERTIFICATE, ISSUER_KEY, TLS_CERTIFICATE, TLS_KEY};
 use crate::peer::{LocalNode, PeerSecurity, PeerTls, PeerTlsError};
 
-/// Loads the TLS of the node `me` from its data directory.
+/// Loads the TLS of a data directory that has this identity.
 ///
 /// # Errors
 /// [`KeyFilesError::Missing`] and [`KeyFilesError::Tls`] when the directory was not made by
 /// [`install`](super::install), or the files are those of another node or directory.
-pub fn load_peer_security(data: &Path, me: LocalNode) -> Result<PeerSecurity, KeyFilesError> {
+pub fn load_peer_security(data: &Path, identity: &Identity) -> Result<PeerSecurity, KeyFilesError> {
     let directory = identity_directory(data);
     let files = TlsFiles::read(&directory, INSTALL_KEYS)?;
-    let instance_id = identity_files::load(data)?.instance_id;
-    Ok(PeerSecurity::Tls(files.check(me, instance_id, &directory, INSTALL_KEYS_AGAIN)?))
+    Ok(PeerSecurity::Tls(files.check(identity.into(), identity.instance_id, &directory, INSTALL_KEYS_AGAIN)?))
 }
 
 /// An id for a data directory that is made with the keys of a node. It says when that was, if a certificate will vouch for it.
@@ -48,7 +47,7 @@ impl TlsFiles {
 
     /// Those of the directory with this identity, from the keys of its node; only such as a peer would take.
     pub(super) fn make(keys: &Path, identity: &Identity) -> Result<TlsFiles, KeyFilesError> {
-        let me = LocalNode { ledger_id: identity.genesis.members_id(), node_id: identity.node_id };
+        let me = LocalNode::from(identity);
         let files = match have_no_issuer(keys) {
             true => TlsFiles::read(keys, COPY_KEYS)?,
             false => TlsFiles::issue(keys, me, identity.instance_id)?,

@@ -19,7 +19,7 @@
 
 use std::fmt;
 
-use bulla_node::NodeId;
+use bulla_node::{Identity, NodeId};
 use uuid::Uuid;
 
 #[doc(hidden)]
@@ -52,6 +52,12 @@ pub struct LocalNode {
     pub ledger_id: Uuid,
     /// The server within that ledger.
     pub node_id: NodeId,
+}
+
+impl From<&Identity> for LocalNode {
+    fn from(identity: &Identity) -> LocalNode {
+        LocalNode { ledger_id: identity.genesis.members_id(), node_id: identity.node_id }
+    }
 }
 
 impl fmt::Display for LocalNode {

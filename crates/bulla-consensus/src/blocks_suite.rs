@@ -167,9 +167,6 @@ async fn a_snapshot_that_is_sent_while_another_is_adopted_takes_nothing_from_it(
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_whose_log_is_ahead_of_a_snapshot_goes_on_with_its_log() {
     let pair = Pair::new();
-    let store = pair.open(1);
-    record(&store, 2);
-    let _sender = pair.start(1, store).await;
     let receiver = pair.start(2, pair.open(2)).await;
     let append = async |prev_log_id, entries, leader_commit| {
         let rpc = AppendEntriesRequest { vote: Vote::new_committed(5, 1), prev_log_id, entries, leader_commit };
@@ -179,8 +176,7 @@ async fn a_server_whose_log_is_ahead_of_a_snapshot_goes_on_with_its_log() {
     let blank = |index| Entry { log_id: wire::log_id(1, index), payload: Payload::Blank };
     append(None, (0..=5).map(blank).collect(), None).await;
     let (reply, _) = ask(&receiver, 1, &snapshot(1)).await;
-    assert!(matches!(reply, Reply::Snapshot { .. }), "{reply:?}");
-    assert_eq!(receiver.engine.store.ledger().durable().height, None, "no blocks are adopted");
+    assert!(matches!(reply, Reply::Snapshot { .. }), "no block is needed, and nobody has one: {reply:?}");
 
     let last = Some(wire::log_id(1, 5));
     append(last, vec![], last).await;

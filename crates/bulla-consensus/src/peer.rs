@@ -82,14 +82,9 @@ impl Consensus {
                 let engine = self.engine.clone();
                 // A task of its own: a peer that hangs up must not let the next one in while this goes on, and what takes
                 // longer than a peer waits must not begin anew each time.
-                let install = tokio::spawn(async move {
-                    engine.pull_good_blocks(from, &manifest, &alone).await.map_err(told)?;
-                    let installed = engine.install(vote.into(), Snapshot { meta, snapshot: manifest }).await;
-                    // Raft may have heard of another leader, and have none of it.
-                    engine.end_rehearsal().await.map_err(told)?;
-                    installed.map_err(told)
-                });
-                let response = install.await.map_err(told)??;
+                let snapshot = Snapshot { meta, snapshot: manifest };
+                let install = tokio::spawn(async move { engine.install(from, vote.into(), snapshot, &alone).await });
+                let response = install.await.map_err(told)?.map_err(told)?;
                 Reply::Snapshot { vote: (&response.vote).into() }
             }
             Request::Length { height, part } => Reply::Length(self.length(from, height, part).await?),

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bulla_storage::{Ledger, ReplayPoint, StorageError};
-use openraft::errors::RaftError;
 use openraft::raft::{AppendEntriesRequest, SnapshotResponse};
 use tokio::sync::OwnedMutexGuard;
 
@@ -31,6 +30,33 @@ pub(crate) enum PullError {
 }
 
 impl Engine {
+    /// Takes a leader's snapshot, unless this node's log reaches it already. The caller holds `pulling`.
+    pub(crate) async fn install(
+        &self,
+        leader: NodeId,
+        vote: Vote,
+        snapshot: Snapshot,
+        alone: &Arc<OwnedMutexGuard<()>>,
+    ) -> Result<SnapshotResponse<TypeConfig>, PullError> {
+        // openraft sees that only by what it knows to be committed, and a new leader that has heard no answer has told it
+        // nothing of that. It would go back to the snapshot from later entries of the same leader.
+        let leader_commit = snapshot.meta.last_log_id;
+        let heartbeat = || {
+            self.raft.append_entries(AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit })
+        };
+        heartbeat().await.map_err(stopped)?;
+        let is_needed = self.raft.with_raft_state(move |state| state.local_committed() < leader_commit.as_ref());
+        if is_needed.await.map_err(stopped)? {
+            self.pull_good_blocks(leader, &snapshot.snapshot, alone).await?;
+        }
+        let installed = self.raft.install_full_snapshot(vote, snapshot).await;
+        // Raft may have heard of another leader, or been sent the entries meanwhile, and have none of it.
+        self.end_rehearsal().await?;
+        // The leader takes the answer to mean that they are on the disk, and this waits until they are.
+        heartbeat().await.map_err(stopped)?;
+        installed.map_err(stopped)
+    }
+
     /// Stages what this node lacks of a snapshot, and makes sure that it can be adopted: Raft, once it is told of one, has
     /// no way back. What the leader sends that does not verify is fetched from another. The caller holds `pulling`, and so
     /// does what goes on when nobody waits for it any more.
@@ -71,23 +97,8 @@ impl Engine {
         outcome
     }
 
-    /// Hands Raft a snapshot whose blocks are staged. It takes none that its own log reaches already.
-    pub(crate) async fn install(
-        &self,
-        vote: Vote,
-        snapshot: Snapshot,
-    ) -> Result<SnapshotResponse<TypeConfig>, RaftError<TypeConfig>> {
-        // openraft sees that only by what it knows to be committed, and a new leader that has heard no answer has told it
-        // nothing of that. It would go back to the snapshot from later entries of the same leader.
-        let leader_commit = snapshot.meta.last_log_id;
-        self.raft
-            .append_entries(AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit })
-            .await?;
-        Ok(self.raft.install_full_snapshot(vote, snapshot).await?)
-    }
-
     /// Takes back what was rehearsed and not adopted.
-    pub(crate) async fn end_rehearsal(&self) -> Result<(), PullError> {
+    async fn end_rehearsal(&self) -> Result<(), PullError> {
         let end = |ledger: &Ledger| {
             ledger.end_rehearsal();
             Ok(())
@@ -182,6 +193,11 @@ impl Engine {
             false => Err(PullError::NoRoom),
         }
     }
+}
+
+/// Raft fails only when it has ended, and has logged why.
+fn stopped<E>(_: E) -> PullError {
+    PullError::Stopped
 }
 
 /// Keeps a peer's block for later.

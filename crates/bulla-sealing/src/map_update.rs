@@ -18,11 +18,28 @@ pub(crate) struct Update<'a> {
     before: Option<&'a mut Before>,
     /// Leaves that have another value or another slot.
     leaves: Vec<u32>,
+    /// For each depth the forks that have a new hash there.
+    forks: Vec<Vec<u32>>,
 }
 
 impl<'a> Update<'a> {
     pub(crate) fn new(map: &'a mut StateMap, before: Option<&'a mut Before>) -> Update<'a> {
-        Update { map, before, leaves: Vec::new() }
+        Update { map, before, leaves: Vec::new(), forks: vec![Vec::new(); MAP_DEPTH_MAX + 1] }
+    }
+
+    /// Sets keys and finishes. Those that begin alike are hashed up to where they meet others, while the processor still has
+    /// what it fetched on the way down to them.
+    pub(crate) fn set_by_regions(mut self, changes: &[(Hash, Hash)]) {
+        let bits = (changes.len() / REGION).checked_ilog2().unwrap_or(0).min(u16::BITS);
+        let mut regions = vec![Vec::new(); 1 << bits];
+        for change @ (Hash([first, second, ..]), _) in changes {
+            regions[usize::from(u16::from_be_bytes([*first, *second])) >> (u16::BITS - bits)].push(change);
+        }
+        for region in regions {
+            self.set_keys(&Vec::from_iter(region.into_iter().copied()));
+            self.hash_below(bits as usize + FEW_FORKS_DEPTH);
+        }
+        self.finish();
     }
 
     pub(crate) fn set_keys(&mut self, changes: &[(Hash, Hash)]) {
@@ -46,20 +63,40 @@ impl<'a> Update<'a> {
 
     /// Hashes every leaf that was set and every fork above those, once.
     pub(crate) fn finish(mut self) {
-        let leaves = once_each(take(&mut self.leaves), &mut self.map.marks);
-        // For each depth the forks that have a new hash there.
-        let (mut forks, mut slots) = (vec![Vec::new(); MAP_DEPTH_MAX + 1], Vec::with_capacity(leaves.len()));
-        for Place { slot, depth } in leaves.iter().map(|number| self.map.leaf_places[*number as usize]) {
-            forks[depth as usize].push(slot / 2);
-            slots.push(slot);
-        }
+        self.hash_below(0);
+    }
+
+    /// Hashes every leaf that was set, and the forks above those that stand at this depth or deeper.
+    fn hash_below(&mut self, depth: usize) {
+        let places = Vec::from_iter(self.leaves.iter().map(|number| self.map.leaf_places[*number as usize]));
+        let (mut leaves, mut slots) = (take(&mut self.leaves), Vec::from_iter(places.iter().map(|place| place.slot)));
+        places.iter().for_each(|place| self.forks[place.depth as usize].push(place.slot / 2));
+        self.once_each(&mut leaves, &mut slots);
         self.hash(&leaves, &slots, StateMap::leaf, map_leaves);
-        while let (Some(deepest), Some(above)) = (forks.pop(), forks.last_mut()) {
-            let numbers = once_each(deepest, &mut self.map.marks);
-            let slots: Vec<u32> = numbers.iter().map(|number| self.map.fork_slots[*number as usize]).collect();
+        for depth in (depth..MAP_DEPTH_MAX).rev() {
+            let mut numbers = take(&mut self.forks[depth + 1]);
+            if numbers.is_empty() {
+                continue;
+            }
+            let mut slots = Vec::from_iter(numbers.iter().map(|number| self.map.joints[*number as usize].slot));
+            self.once_each(&mut numbers, &mut slots);
             self.hash(&numbers, &slots, StateMap::fork, map_nodes);
-            above.extend(slots.iter().map(|slot| slot / 2));
+            self.forks[depth].extend(slots.iter().map(|slot| slot / 2));
         }
+    }
+
+    /// Leaves out the leaves or forks, and their slots, that came before. No mark is set, before and afterwards.
+    fn once_each(&mut self, numbers: &mut Vec<u32>, slots: &mut Vec<u32>) {
+        let mut mark =
+            |slot: u32, is_set| replace(&mut self.map.joints[slot as usize / 2].marks[slot as usize % 2], is_set);
+        let mut kept = 0;
+        for at in 0..numbers.len() {
+            (numbers[kept], slots[kept]) = (numbers[at], slots[at]);
+            kept += usize::from(!mark(slots[at], true));
+        }
+        numbers.truncate(kept);
+        slots.truncate(kept);
+        slots.iter().for_each(|slot| _ = mark(*slot, false));
     }
 
     /// Where the ways to these keys end. The leaves there are fetched from memory.
@@ -71,6 +108,7 @@ impl<'a> Update<'a> {
                 let link = self.map.link(place.slot);
                 place.slot = select_unpredictable(link.is_fork(), link.slot_towards(key, depth), place.slot);
                 place.depth += u32::from(link.is_fork());
+                fetch(&self.map.joints[place.slot as usize / 2]);
                 on_their_way += usize::from(link.is_fork());
             }
             // The last few go on alone.
@@ -80,6 +118,7 @@ impl<'a> Update<'a> {
         }
         for number in places.iter().filter_map(|place| self.map.link(place.slot).leaf()) {
             fetch(self.map.leaf(number));
+            fetch(&self.map.leaf_places[number as usize]);
         }
         places
     }
@@ -106,13 +145,13 @@ impl<'a> Update<'a> {
     fn move_down(&mut self, number: u32, place: Place) {
         let fork = self.map.new_fork(place.slot);
         let below = place.below(fork, &self.map.leaf(number)[0]);
-        self.map.links[below.slot as usize] = self.relink(place.slot, fork);
+        *self.map.link_mut(below.slot) = self.relink(place.slot, fork);
         self.map.leaf_places[number as usize] = below;
         self.leaves.push(number);
     }
 
     fn relink(&mut self, slot: u32, link: Link) -> Link {
-        let replaced = replace(&mut self.map.links[slot as usize], link);
+        let replaced = replace(self.map.link_mut(slot), link);
         if let Some(before) = &mut self.before {
             before.links.note(slot, replaced);
         }
@@ -142,20 +181,11 @@ impl<'a> Update<'a> {
     }
 }
 
-/// Numbers without those that came before. No mark is set, before and afterwards.
-fn once_each(mut numbers: Vec<u32>, marks: &mut [bool]) -> Vec<u32> {
-    let mut kept = 0;
-    for at in 0..numbers.len() {
-        let number = numbers[at];
-        numbers[kept] = number;
-        kept += usize::from(!replace(&mut marks[number as usize], true));
-    }
-    numbers.truncate(kept);
-    numbers.iter().for_each(|number| marks[*number as usize] = false);
-    numbers
-}
-
+/// A region has so many keys, or up to twice as many. What each needs takes a kilobyte.
+const REGION: usize = 256;
+/// At so many depths a region has too few forks to be hashed together. Those wait for all others.
+const FEW_FORKS_DEPTH: usize = 5;
 /// What so many keys need stays next to a processor's core from one step to the next.
 const TOGETHER: usize = 256;
-/// A processor fetches some twenty places of memory at a time.
-const HASHED_TOGETHER: usize = 12;
+/// As many as a processor hashes at once; it fetches some twenty places of memory at a time.
+const HASHED_TOGETHER: usize = 16;

@@ -2,6 +2,8 @@
 
 use std::ops::{Index, IndexMut};
 
+use crate::short_sha::fetch;
+
 /// Fewer than 2^32 things, numbered in the order in which they came.
 #[derive(Clone, Debug)]
 pub(crate) struct Paged<T> {
@@ -14,14 +16,20 @@ impl<T> Paged<T> {
         self.pages.split_last().map_or(0, |(last, full)| full.len() * PAGE + last.len())
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn push(&mut self, one: T) {
-        match self.pages.last_mut() {
-            Some(last) if last.len() < PAGE => last.push(one),
-            Some(_) => self.pages.push_mut(Vec::with_capacity(PAGE)).push(one),
-            // Most lists stay short.
-            None => self.pages.push(vec![one]),
+        if self.pages.last().is_none_or(|last| last.len() == PAGE) {
+            self.turn_page();
         }
+        let last = self.pages.last_mut().expect("there is one");
+        fetch(last.as_ptr().wrapping_add(last.len() + AHEAD));
+        last.push(one);
+    }
+
+    #[cold]
+    fn turn_page(&mut self) {
+        // Most lists stay short.
+        self.pages.push(Vec::with_capacity(if self.pages.is_empty() { 0 } else { PAGE }));
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
@@ -59,3 +67,5 @@ impl<T> Default for Paged<T> {
 }
 
 const PAGE: usize = 4_096;
+/// The room for so many more is fetched from memory before they come.
+const AHEAD: usize = 32;

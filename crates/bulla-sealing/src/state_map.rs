@@ -39,17 +39,13 @@ use crate::short_sha::{hash_each, hash_prefixed};
 /// ```
 #[derive(Clone, Debug)]
 pub struct StateMap {
-    /// Key and value, numbered in the order in which their keys came; and where each stands.
+    /// Key and value, numbered in the order in which their keys were set; and where each stands.
     pub(crate) leaves: Paged<Pair>,
     pub(crate) leaf_places: Vec<Place>,
     /// The hashes of the two halves of each inner node: slots 2n and 2n + 1 of fork n. Fork 0 only holds the root.
     pub(crate) forks: Paged<Pair>,
-    /// Where each of those stands itself.
-    pub(crate) fork_slots: Vec<u32>,
-    /// What stands in each slot. Apart from the hashes, so that the way to a key reads little memory.
-    pub(crate) links: Vec<Link>,
-    /// For an update to use: one for each fork, and there are never more leaves than that.
-    pub(crate) marks: Vec<bool>,
+    /// How they hang together. Apart from the hashes, so that the way to a key reads little memory.
+    pub(crate) joints: Vec<Joint>,
 }
 
 /// The 32-byte value that stands in the map for a state: `SHA-256(04 || state)`.
@@ -80,14 +76,8 @@ pub fn state_changes<S: AsRef<[u8]>>(keys: &[Hash], states: impl IntoIterator<It
 impl StateMap {
     /// The map without keys. Its root is [`Hash::ZERO`].
     pub fn new() -> StateMap {
-        let mut map = StateMap {
-            leaves: Paged::default(),
-            leaf_places: Vec::new(),
-            forks: Paged::default(),
-            fork_slots: Vec::new(),
-            links: Vec::new(),
-            marks: Vec::new(),
-        };
+        let mut map =
+            StateMap { leaves: Paged::default(), leaf_places: Vec::new(), forks: Paged::default(), joints: Vec::new() };
         map.new_fork(ROOT);
         map
     }
@@ -109,9 +99,7 @@ impl StateMap {
     /// When the map would have more than some 1.4 billion keys.
     pub fn update(&mut self, changes: &[(Hash, Hash)]) -> Before {
         let mut before = Before::default();
-        let mut update = Update::new(self, Some(&mut before));
-        update.set_keys(changes);
-        update.finish();
+        Update::new(self, Some(&mut before)).set_by_regions(changes);
         before
     }
 
@@ -121,7 +109,7 @@ impl StateMap {
     }
 
     /// As [`StateMap::replace`], and first the values of keys that need not be looked for: keys are numbered from 0, in the order
-    /// in which they came.
+    /// in which they came. That is so of a map to which [`StateMap::update`] has added none, for that takes them in another order.
     ///
     /// # Panics
     /// When no key has such a number.
@@ -134,9 +122,8 @@ impl StateMap {
 
     /// The memory that it has taken, bytes: room to grow in is counted.
     pub fn memory_bytes(&self) -> usize {
-        let StateMap { leaves, leaf_places, forks, fork_slots, links, marks } = self;
-        let small = [memory_bytes(leaf_places), memory_bytes(fork_slots), memory_bytes(links), memory_bytes(marks)];
-        small.into_iter().chain([leaves, forks].map(Paged::memory_bytes)).sum()
+        let StateMap { leaves, leaf_places, forks, joints } = self;
+        leaves.memory_bytes() + memory_bytes(leaf_places) + forks.memory_bytes() + memory_bytes(joints)
     }
 
     /// The value of a key.
@@ -154,7 +141,11 @@ impl StateMap {
     }
 
     pub(crate) fn link(&self, slot: u32) -> Link {
-        self.links[slot as usize]
+        self.joints[slot as usize / 2].links[slot as usize % 2]
+    }
+
+    pub(crate) fn link_mut(&mut self, slot: u32) -> &mut Link {
+        &mut self.joints[slot as usize / 2].links[slot as usize % 2]
     }
 
     pub(crate) fn fork(&self, number: u32) -> &[Hash; 2] {
@@ -169,9 +160,11 @@ impl StateMap {
     pub(crate) fn new_fork(&mut self, slot: u32) -> Link {
         let link = Link(i32::try_from(self.forks.len()).expect("fewer than 2^31 forks"));
         self.forks.push(Pair([Hash::ZERO; 2]));
-        self.fork_slots.push(slot);
-        self.links.extend([Link(0); 2]);
-        self.marks.push(false);
+        // To grow by as much again would leave too much unused.
+        if self.joints.len() == self.joints.capacity() {
+            self.joints.reserve_exact(self.joints.len() / 4 + 1);
+        }
+        self.joints.push(Joint { links: [Link(0); 2], slot, marks: [false; 2] });
         link
     }
 }
@@ -186,6 +179,16 @@ impl Default for StateMap {
 #[derive(Clone, Copy, Debug)]
 #[repr(align(64))]
 pub(crate) struct Pair(pub(crate) [Hash; 2]);
+
+/// What stands in the two slots of a fork, and where it stands itself. Who has come down through it has the way back at hand.
+#[derive(Clone, Copy, Debug)]
+#[repr(align(16))]
+pub(crate) struct Joint {
+    pub(crate) links: [Link; 2],
+    pub(crate) slot: u32,
+    /// For an update to use, one for each slot.
+    pub(crate) marks: [bool; 2],
+}
 
 /// What stands in a slot: 0 for nothing, the number of a fork, or that of a leaf with all bits turned round.
 #[derive(Clone, Copy, Debug)]

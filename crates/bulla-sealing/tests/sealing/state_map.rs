@@ -155,6 +155,26 @@ fn the_last_value_of_a_key_counts_and_the_one_before_all_is_remembered() {
 }
 
 #[test]
+fn thousands_of_changes_at_once_do_what_a_few_do() {
+    // Of two keys, each stands so high that it is moved by the keys of several regions.
+    for keys_before in [0, 2, 3_000] {
+        let (mut map, mut content) = (StateMap::new(), BTreeMap::new());
+        for numbers in [0..keys_before, 1_000..6_000, 0..9_000] {
+            let (root, earlier) = (map.root(), content.clone());
+            let changes =
+                numbers.map(|number: u16| (key(number % 8_000), state_value(&[root.0[0], (number / 100) as u8])));
+            let changes = Vec::from_iter(changes);
+            let before = map.update(&changes);
+            content.extend(changes);
+            assert_eq!(map.root(), naive_root(&Vec::from_iter(content.clone()), 0));
+            for key in content.keys().step_by(17) {
+                check_proof(&map, &[&before], &root, key, earlier.get(key).copied());
+            }
+        }
+    }
+}
+
+#[test]
 fn keys_that_differ_in_their_last_bit_alone_are_two() {
     let leaves =
         [0, 1].map(|last| (Hash(std::array::from_fn(|at| if at == 31 { last } else { 7 })), state_value(&[last])));

@@ -17,6 +17,7 @@ use crate::ledger::Ledger;
 use crate::manifest::{ManifestRow, block_of_leaf, put_durable, read_chain};
 use crate::rebuild::CheckedBlock;
 use crate::recent::{Known, Recent};
+use crate::run::Run;
 use crate::seal::{SealChange, checkpoint_of};
 use crate::seal_rows::{put_seal_changes, read_sealed_height};
 use crate::side_data::SideData;
@@ -24,7 +25,7 @@ use crate::states::States;
 use crate::store_table::put_block;
 use crate::stored::Stored;
 use crate::table::RecordTable;
-use crate::unwritten::{Run, Unwritten};
+use crate::unwritten::Unwritten;
 
 /// Blocks on their way into a ledger. Nothing that was made of them counts before all of them are folded in.
 pub struct Adoption {
@@ -433,5 +434,5 @@ fn add_payloads(table: &mut RecordTable, payloads: Vec<(u64, Payload)>) -> Resul
     Ok(())
 }
 
-/// Rows of who has what that wait to be written: some 100 MiB. Each costs the same whether one in its page is new or all are.
-const UNWRITTEN_MAX: usize = 3 << 19;
+/// Rows of assets and positions that wait to be written: some 100 MiB. Each costs the same whether one in its page is new or all are.
+const UNWRITTEN_MAX: usize = 1 << 19;

@@ -153,8 +153,13 @@ impl Ledger {
     ) -> Result<Vec<Holding>, StorageError> {
         let (mut holdings, mut after) = (Vec::new(), after);
         while holdings.len() < limit && !party_id.is_nil() {
-            // Anew for each round: nothing is recorded while somebody reads.
+            // Nothing is recorded while somebody reads: so what may take a while comes first, and each round begins anew.
+            let unwritten = self.unwritten();
+            unwritten.make_holdings();
             let state = self.readable()?;
+            if !state.snapshot.unwritten.has_made_holdings() {
+                continue;
+            }
             let candidates = state.touched(party_id, after)?;
             let Some(last) = candidates.last().copied() else { break };
             for asset_id in candidates {

@@ -152,10 +152,11 @@ impl Ledger {
                             changes.put(*of, key, &value)?;
                         }
                     }
-                    Fix::Holding(key) => match is_holding(&*snapshot, key)? {
-                        true => changes.put(Of::Holdings, key, &[])?,
-                        false => changes.remove(Of::Holdings, key)?,
-                    },
+                    Fix::Holding(key) => {
+                        // Else they would count on redb having none of those that have come since they began.
+                        snapshot.unwritten.make_holdings();
+                        changes.change(Of::Holdings, &[(key, is_holding(&*snapshot, key)?.then_some(&[]))])?;
+                    }
                     Fix::Ends => {
                         let Some(height) = durable.height else { continue };
                         let stored = Stored { rows: &*changes, blocks: &self.blocks };

@@ -69,7 +69,7 @@ impl Ledger {
         Ok(rows)
     }
 
-    fn unwritten(&self) -> Unwritten {
+    pub(crate) fn unwritten(&self) -> Unwritten {
         self.state().snapshot.unwritten.clone()
     }
 }

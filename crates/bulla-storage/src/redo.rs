@@ -10,8 +10,9 @@ use crate::changed_rows::{ChangedRows, Keyed};
 use crate::error::StorageError;
 use crate::manifest::{read_chain, read_redo_from};
 use crate::rows::Snapshot;
+use crate::run::Run;
 use crate::stored::{Blocks, Stored};
-use crate::unwritten::{Run, Unwritten};
+use crate::unwritten::Unwritten;
 
 impl Snapshot {
     /// These rows, as redb has them, as of the last stored block.
@@ -31,7 +32,7 @@ impl Snapshot {
         }
         let row = |asset_id| changed.assets.get(asset_id).expect("a record changes the row of its asset");
         let parties = had_to_do.into_iter().map(|(party_id, asset_id)| (party_id, row(asset_id)));
-        let run = Run::new(heights.start, &changed, parties);
+        let run = Run::redone(heights.start, &changed, parties);
         Ok(self.with(Unwritten::only(run)))
     }
 }

@@ -13,22 +13,26 @@ pub(crate) struct Sorted<const KEY: usize, V> {
     values: Vec<V>,
 }
 
-/// What is in redb, or to be there; `None` for no row.
-pub(crate) type Value<'a> = Option<&'a [u8]>;
+/// From one key to another.
+pub(crate) type Between<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
 
-impl<const KEY: usize, V: AsValue> Sorted<KEY, V> {
-    /// All rows of the same key have the same value.
-    pub(crate) fn new<T>(rows: &[T], key: impl Fn(&T) -> [u8; KEY], value: impl Fn(&T) -> V) -> Self {
-        let keys: Vec<[u8; KEY]> = rows.iter().map(key).collect();
-        let mut places = places_in_order(&keys);
-        places.dedup_by_key(|place| keys[*place]);
-        let values = places.iter().map(|place| value(&rows[*place])).collect();
-        Self { keys: places.iter().map(|place| keys[*place]).collect(), values }
+impl<const KEY: usize, V: Copy> Sorted<KEY, V> {
+    /// `value` is given the place of a key among these. All of the same key have the same value.
+    pub(crate) fn new(keys: &[[u8; KEY]], value: impl Fn(usize) -> V) -> Self {
+        let mut rows = in_order(keys);
+        rows.dedup_by_key(|(key, _)| *key);
+        let values = rows.iter().map(|(_, place)| value(*place as usize)).collect();
+        Self { keys: rows.into_iter().map(|(key, _)| key).collect(), values }
     }
 
-    pub(crate) fn get(&self, key: &[u8]) -> Option<Value<'_>> {
+    /// The same keys with other values, by their places; and the values that they had.
+    pub(crate) fn with_values<W>(self, value: impl Fn(usize) -> W) -> (Sorted<KEY, W>, Vec<V>) {
+        (Sorted { values: (0..self.len()).map(value).collect(), keys: self.keys }, self.values)
+    }
+
+    pub(crate) fn get(&self, key: &[u8]) -> Option<&V> {
         let key: &[u8; KEY] = key.try_into().ok()?;
-        Some(self.values[self.keys.binary_search_by(|one| order(one, key)).ok()?].value())
+        Some(&self.values[self.keys.binary_search_by(|one| order(one, key)).ok()?])
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -36,14 +40,12 @@ impl<const KEY: usize, V: AsValue> Sorted<KEY, V> {
     }
 
     /// The rows at those of these places that there are.
-    pub(crate) fn at(&self, places: Range<usize>) -> impl Iterator<Item = (&[u8], Value<'_>)> {
-        (places.start..places.end.min(self.len())).map(|place| (&self.keys[place][..], self.values[place].value()))
+    pub(crate) fn at(&self, places: Range<usize>) -> impl Iterator<Item = (&[u8], &V)> {
+        (places.start..places.end.min(self.len())).map(|place| (&self.keys[place][..], &self.values[place]))
     }
 
-    pub(crate) fn between(
-        &self,
-        (start, end): (Bound<&[u8]>, Bound<&[u8]>),
-    ) -> impl Iterator<Item = (&[u8], Value<'_>)> {
+    /// The places of the rows between two keys.
+    pub(crate) fn places(&self, (start, end): Between<'_>) -> Range<usize> {
         let below = |key: &[u8; KEY]| match start {
             Bound::Included(start) => &key[..] < start,
             Bound::Excluded(start) => &key[..] <= start,
@@ -54,11 +56,11 @@ impl<const KEY: usize, V: AsValue> Sorted<KEY, V> {
             Bound::Excluded(end) => &key[..] < end,
             Bound::Unbounded => true,
         };
-        self.at(self.keys.partition_point(below)..self.keys.partition_point(within))
+        self.keys.partition_point(below)..self.keys.partition_point(within)
     }
 
-    /// These rows, and over them newer ones.
-    pub(crate) fn and(&self, newer: &Self) -> Self {
+    /// These rows, and over them newer ones. `both` makes one value of an older and a newer one.
+    pub(crate) fn and(&self, newer: &Self, both: impl Fn(V, V) -> V) -> Self {
         let rows_max = self.len() + newer.len();
         let (mut keys, mut values) = (Vec::with_capacity(rows_max), Vec::with_capacity(rows_max));
         let (mut old, mut new) = (0, 0);
@@ -66,7 +68,7 @@ impl<const KEY: usize, V: AsValue> Sorted<KEY, V> {
             let order = order(&self.keys[old], &newer.keys[new]);
             let (from, place) = select_unpredictable(order.is_lt(), (self, old), (newer, new));
             keys.push(from.keys[place]);
-            values.push(from.values[place]);
+            values.push(if order.is_eq() { both(self.values[old], from.values[place]) } else { from.values[place] });
             old += usize::from(order.is_le());
             new += usize::from(order.is_ge());
         }
@@ -89,11 +91,11 @@ pub(crate) fn order(one: &[u8], other: &[u8]) -> Ordering {
     }
 }
 
-/// The places of keys, that of the least first.
+/// Keys with their places, the least first.
 ///
 /// Numbers are sorted several times as fast as keys. So the first four bytes in which any keys differ are sorted, each with
 /// its place behind it, and then the few keys that have those in common.
-fn places_in_order<const KEY: usize>(keys: &[[u8; KEY]]) -> Vec<usize> {
+fn in_order<const KEY: usize>(keys: &[[u8; KEY]]) -> Vec<([u8; KEY], u32)> {
     assert!(u32::try_from(keys.len()).is_ok(), "fewer than 2^32 rows change at once");
     let mut differ = [0; KEY];
     for key in keys {
@@ -103,28 +105,13 @@ fn places_in_order<const KEY: usize>(keys: &[[u8; KEY]]) -> Vec<usize> {
     let first = |key: &[u8; KEY]| telling.iter().fold(0, |first, at| first << 8 | u64::from(key[*at]));
     let mut numbers: Vec<u64> = keys.iter().zip(0..).map(|(key, place)| first(key) << 32 | place).collect();
     numbers.sort_unstable();
-    let place = |number: u64| number as u32 as usize;
-    for alike in numbers.chunk_by_mut(|one, other| one >> 32 == other >> 32) {
-        alike.sort_unstable_by(|one, other| order(&keys[place(*one)], &keys[place(*other)]));
+    let mut rows = Vec::from_iter(numbers.iter().map(|number| (keys[*number as u32 as usize], *number as u32)));
+    let mut rest = &mut rows[..];
+    for alike in numbers.chunk_by(|one, other| one >> 32 == other >> 32) {
+        let alike = rest.split_off_mut(..alike.len()).expect("each number has a row");
+        alike.sort_unstable_by(|(one, _), (other, _)| order(one, other));
     }
-    numbers.into_iter().map(place).collect()
-}
-
-/// Something that is a row, or says that there is none.
-pub(crate) trait AsValue: Copy {
-    fn value(&self) -> Value<'_>;
-}
-
-impl<const LEN: usize> AsValue for [u8; LEN] {
-    fn value(&self) -> Value<'_> {
-        Some(self)
-    }
-}
-
-impl AsValue for bool {
-    fn value(&self) -> Value<'_> {
-        self.then_some(&[])
-    }
+    rows
 }
 
 /// Rows in the order of their keys, and over them newer ones.
@@ -146,18 +133,17 @@ mod tests {
 
     #[test]
     fn newer_rows_lie_over_older_ones_and_each_is_found_between_any_two_keys() {
-        let rows = |rows: &[(u8, u8)]| Sorted::new(rows, |(key, _)| [*key], |(_, value)| [*value]);
-        let both = rows(&[(5, 0), (1, 0), (3, 0)]).and(&rows(&[(4, 1), (3, 1)]));
-        let expected: [(&[u8], Value<'_>); 4] =
-            [(&[1], Some(&[0])), (&[3], Some(&[1])), (&[4], Some(&[1])), (&[5], Some(&[0]))];
+        let rows = |keys: &[[u8; 1]], value: u8| Sorted::new(keys, |_| value);
+        let both = rows(&[[5], [1], [3]], 1).and(&rows(&[[4], [3]], 2), |older, newer| 10 * older + newer);
+        let expected: [(&[u8], &u8); 4] = [(&[1], &1), (&[3], &12), (&[4], &2), (&[5], &1)];
         assert_eq!(both.at(0..9).collect::<Vec<_>>(), expected);
-        assert_eq!((both.get(&[4]), both.get(&[2]), both.get(&[4, 0])), (Some(Some(&[1][..])), None, None));
+        assert_eq!((both.get(&[4]), both.get(&[2]), both.get(&[4, 0])), (Some(&2), None, None));
         let bounds = |key: &'static [u8; 1]| [Bound::Included(&key[..]), Bound::Excluded(&key[..]), Bound::Unbounded];
         for range in bounds(&[3]).into_iter().flat_map(|start| bounds(&[4]).map(|end| (start, end))) {
             let within = expected.iter().filter(|(key, _)| RangeBounds::<[u8]>::contains(&range, *key));
-            assert!(both.between(range).eq(within.copied()), "{range:?}");
+            assert!(both.at(both.places(range)).eq(within.copied()), "{range:?}");
         }
-        assert_eq!(both.between((Bound::Included(&[4]), Bound::Excluded(&[3]))).count(), 0);
+        assert_eq!(both.at(both.places((Bound::Included(&[4]), Bound::Excluded(&[3])))).count(), 0);
     }
 
     proptest::proptest! {
@@ -165,8 +151,9 @@ mod tests {
         fn keys_come_in_the_order_of_their_bytes_in_whichever_they_differ(differ: u32, bits: Vec<u32>) {
             let key = |bits: &u32| std::array::from_fn::<u8, 32, _>(|at| 0x7F + ((bits & differ) >> at & 1) as u8);
             let expected: std::collections::BTreeSet<_> = bits.iter().map(key).collect();
-            let (older, newer) = bits.split_at(bits.len() / 3);
-            let both = Sorted::new(older, key, |_| true).and(&Sorted::new(newer, key, |_| true));
+            let keys = Vec::from_iter(bits.iter().map(key));
+            let (older, newer) = keys.split_at(keys.len() / 3);
+            let both = Sorted::new(older, |_| ()).and(&Sorted::new(newer, |_| ()), |(), ()| ());
             assert_eq!(both.keys, Vec::from_iter(expected));
         }
     }

@@ -14,12 +14,12 @@ use crate::error::StorageError;
 use crate::ledger::Ledger;
 use crate::manifest::{ManifestRow, put_durable};
 use crate::refused::Refused;
+use crate::run::Run;
 use crate::seal_rows::put_seal_changes;
 use crate::states::changed;
 use crate::stored::{PriorRow, Stored, subtree_key};
 use crate::table::{ClosedTable, Closing, RecordTable};
 use crate::tables::Of;
-use crate::unwritten::Run;
 
 impl Ledger {
     /// Closes the open table if `height` is its height, and opens the next one.

@@ -10,17 +10,13 @@
 //! them. What a crash takes of them is made again from the blocks: `redo.rs`.
 
 use std::iter::{empty, once, repeat};
-use std::ops::{Bound, Range};
 use std::sync::Arc;
 
-use bulla_ledger::{Asset, PartyId, Position};
-
-use crate::changed_rows::ChangedRows;
 use crate::changes::Changes;
 use crate::error::StorageError;
 use crate::rows::ALL;
-use crate::sorted::{Sorted, Value, laid_over};
-use crate::table::RecordTable;
+use crate::run::{InOrder, Run, Value};
+use crate::sorted::{Between, laid_over};
 use crate::tables::Of;
 
 /// What is so of some rows, where redb may say what was so before. Cheap to clone.
@@ -30,16 +26,6 @@ pub(crate) struct Unwritten {
     runs: Vec<Arc<Run>>,
     /// So many rows of the first one are written.
     written: usize,
-}
-
-/// Rows as the tables of some blocks in a row left them.
-#[derive(Debug)]
-pub(crate) struct Run {
-    first_height: u64,
-    assets: Sorted<16, [u8; Asset::LEN]>,
-    positions: Sorted<32, [u8; Position::LEN]>,
-    /// Whether there is such a row.
-    holdings: Sorted<32, bool>,
 }
 
 impl Unwritten {
@@ -63,13 +49,19 @@ impl Unwritten {
     }
 
     /// The rows between two keys, in order.
-    pub(crate) fn between<'a>(
-        &'a self,
-        of: Of,
-        range: (Bound<&'a [u8]>, Bound<&'a [u8]>),
-    ) -> Box<dyn Iterator<Item = (&'a [u8], Value<'a>)> + 'a> {
+    pub(crate) fn between(&self, of: Of, range: Between<'_>) -> InOrder<'_> {
         let runs = self.runs.iter().map(|run| run.between(of, range));
         runs.fold(Box::new(empty()), |older, newer| Box::new(laid_over(older, newer)))
+    }
+
+    /// Makes the rows of holdings that nobody has asked for yet, which may take a while.
+    pub(crate) fn make_holdings(&self) {
+        self.runs.iter().for_each(|run| _ = run.holdings());
+    }
+
+    /// Whether reading them takes no such while.
+    pub(crate) fn has_made_holdings(&self) -> bool {
+        self.runs.iter().all(|run| run.has_made_holdings())
     }
 
     /// Takes in what the next blocks changed.
@@ -78,7 +70,7 @@ impl Unwritten {
         // Neighbours of like size become one: there are few to look in, and a row is copied a few times only. The first one
         // stays as it is, for it is being written.
         while let [_, .., older, newer] = &self.runs[..]
-            && older.len() < 2 * newer.len()
+            && older.keys() < 2 * newer.keys()
         {
             let both = Arc::new(older.and(newer));
             self.runs.truncate(self.runs.len() - 2);
@@ -99,9 +91,10 @@ impl Unwritten {
         Ok(())
     }
 
-    /// Writes all of them, each once, when there are so many.
+    /// Writes all of them, each once, when so many of assets and positions are kept, or those of many blocks.
     pub(crate) fn write_when(&mut self, rows: usize, changes: &mut Changes<'_>) -> Result<(), StorageError> {
-        if self.runs.iter().map(|run| run.len()).sum::<usize>() < rows {
+        let all = |count: fn(&Run) -> usize| self.runs.iter().map(|run| count(run)).sum::<usize>();
+        if all(Run::kept) < rows && all(Run::tables) < BLOCKS as usize {
             return Ok(());
         }
         let all = merged(std::mem::take(self).runs.into_iter());
@@ -112,95 +105,6 @@ impl Unwritten {
     pub(crate) fn write_all(&self, changes: &mut Changes<'_>) -> Result<(), StorageError> {
         let begins = once(self.written).chain(repeat(0));
         self.runs.iter().zip(begins).try_for_each(|(run, begin)| run.write(changes, begin..run.len()))
-    }
-}
-
-impl Run {
-    /// What a table changed.
-    pub(crate) fn of(table: &RecordTable) -> Self {
-        // Whoever got an asset and gave it away within the table has no row, and gets none.
-        let mut parties = Vec::with_capacity(2 * table.was_with.len());
-        for (asset, [owner, holder]) in table.rows.assets.rows().iter().zip(&table.was_with) {
-            let all = [*owner, *holder, asset.owner, asset.holder];
-            let each_once = (0..all.len()).filter(|at| !all[*at].is_nil() && !all[..*at].contains(&all[*at]));
-            parties.extend(each_once.map(|at| (all[at], asset)));
-        }
-        Self::new(table.height, &table.rows, parties.into_iter())
-    }
-
-    /// Rows as they are since the block of `first_height`, and who has had to do with which unique asset since.
-    pub(crate) fn new<'a>(
-        first_height: u64,
-        changed: &ChangedRows,
-        parties: impl Iterator<Item = (PartyId, &'a Asset)>,
-    ) -> Self {
-        let (assets, positions) = (changed.assets.rows(), changed.positions.rows());
-        let unique = parties.map(|(party_id, asset)| (party_id, asset.asset_id, asset.is_with(party_id)));
-        // Who keeps a unique asset that is no more is in its row alone.
-        let retired = assets.iter().filter(|asset| asset.retired);
-        let retired = retired.flat_map(|row| [row.owner, row.holder].map(|party_id| (party_id, row.asset_id, false)));
-        let units = positions.iter().filter(|row| !row.party_id.is_nil());
-        let units = units.map(|row| (row.party_id, row.asset_id, row.has_units()));
-        let holdings: Vec<_> = unique.chain(retired).chain(units).collect();
-        Self {
-            first_height,
-            assets: Sorted::new(assets, |row| *row.asset_id.as_bytes(), Asset::encode),
-            positions: Sorted::new(
-                positions,
-                |row| joined(row.asset_id.as_bytes(), row.party_id.as_bytes()),
-                Position::encode,
-            ),
-            holdings: Sorted::new(
-                &holdings,
-                |(party_id, asset_id, _)| joined(party_id.as_bytes(), asset_id.as_bytes()),
-                |(.., holds)| *holds,
-            ),
-        }
-    }
-
-    fn len(&self) -> usize {
-        self.assets.len() + self.positions.len() + self.holdings.len()
-    }
-
-    fn get(&self, of: Of, key: &[u8]) -> Option<Value<'_>> {
-        match of {
-            Of::Assets => self.assets.get(key),
-            Of::Positions => self.positions.get(key),
-            Of::Holdings => self.holdings.get(key),
-            _ => None,
-        }
-    }
-
-    fn between<'a>(
-        &'a self,
-        of: Of,
-        range: (Bound<&'a [u8]>, Bound<&'a [u8]>),
-    ) -> Box<dyn Iterator<Item = (&'a [u8], Value<'a>)> + 'a> {
-        match of {
-            Of::Assets => Box::new(self.assets.between(range)),
-            Of::Positions => Box::new(self.positions.between(range)),
-            Of::Holdings => Box::new(self.holdings.between(range)),
-            _ => Box::new(empty()),
-        }
-    }
-
-    /// These rows, and over them newer ones.
-    fn and(&self, newer: &Self) -> Self {
-        Self {
-            first_height: self.first_height,
-            assets: self.assets.and(&newer.assets),
-            positions: self.positions.and(&newer.positions),
-            holdings: self.holdings.and(&newer.holdings),
-        }
-    }
-
-    /// Writes some of the rows: assets, then positions, then holdings, each in the order of the keys.
-    fn write(&self, changes: &mut Changes<'_>, places: Range<usize>) -> Result<(), StorageError> {
-        let behind = |rows: usize| places.start.saturating_sub(rows)..places.end.saturating_sub(rows);
-        changes.change(Of::Assets, &self.assets.at(behind(0)).collect::<Vec<_>>())?;
-        changes.change(Of::Positions, &self.positions.at(behind(self.assets.len())).collect::<Vec<_>>())?;
-        let holdings = self.holdings.at(behind(self.assets.len() + self.positions.len()));
-        changes.change(Of::Holdings, &holdings.collect::<Vec<_>>())
     }
 }
 
@@ -217,14 +121,7 @@ fn merged(runs: impl DoubleEndedIterator<Item = Arc<Run>>) -> Option<Arc<Run>> {
     runs.rev().reduce(|newer, older| Arc::new(older.and(&newer)))
 }
 
-fn joined(first: &[u8; 16], second: &[u8; 16]) -> [u8; 32] {
-    let mut key = [0; 32];
-    key[..16].copy_from_slice(first);
-    key[16..].copy_from_slice(second);
-    key
-}
-
-/// Within so many records a small run is written, and the largest: some 360 MiB, of which a crash takes two at most.
+/// Within so many records a small run is written, and the largest: some 450 MiB, of which a crash takes two at most.
 const RECORDS_MIN: u64 = 1 << 19;
 const RECORDS_MAX: u64 = 1 << 21;
 
@@ -235,19 +132,35 @@ const BLOCKS: u64 = 256;
 mod tests {
     use std::path::Path;
 
-    use bulla_ledger::AssetId;
+    use bulla_ledger::{AssetId, PartyId, Position};
     use redb::Builder;
     use redb::backends::InMemoryBackend;
 
     use super::*;
+    use crate::changed_rows::ChangedRows;
     use crate::changes::WithUnwritten;
     use crate::rows::Rows;
+    use crate::run::joined;
 
     #[test]
     fn a_larger_run_is_given_more_blocks_and_none_more_than_a_start_may_read() {
         let blocks = |rows: u64, records| rows.div_ceil(share(rows, records));
         assert_eq!([20_000, 1 << 19, 1 << 20, 1 << 21, 1 << 23].map(|rows| blocks(rows, 1 << 16)), [8, 8, 16, 32, 32]);
         assert_eq!([1, 1 << 23].map(|rows| blocks(rows, 1)), [1, BLOCKS]);
+    }
+
+    #[test]
+    fn what_many_blocks_changed_is_written_however_little_it_is() {
+        let database = Builder::new().create_with_backend(InMemoryBackend::new()).unwrap();
+        let first_unwritten = Changes::commit(&database, Path::new("nowhere"), |changes| {
+            let mut unwritten = Unwritten::default();
+            for height in 0..=BLOCKS {
+                unwritten.add(Run::redone(height, &ChangedRows::default(), empty()));
+                unwritten.write_when(usize::MAX, changes)?;
+            }
+            Ok(unwritten.first_height())
+        });
+        assert_eq!(first_unwritten.unwrap(), Some(BLOCKS));
     }
 
     #[test]
@@ -265,8 +178,8 @@ mod tests {
                 for row in [position(255, height.into()), position(height, 9)] {
                     changed.positions.put(row);
                 }
-                unwritten.add(Run::new(height.into(), &changed, empty()));
-                unwritten.write_when(10, changes)?;
+                unwritten.add(Run::redone(height.into(), &changed, empty()));
+                unwritten.write_when(5, changes)?;
                 written.push(!unwritten.has_any(Of::Positions));
                 let rows = WithUnwritten { changes, unwritten: &unwritten };
                 for row in (1..=height).map(|party| position(party, 9)).chain([position(255, height.into())]) {

@@ -29,6 +29,9 @@ impl World {
         let lasts = self.tick + 1 + self.chance.below(ticks_max) as u64;
         let runs = self.servers[place].runs();
         let happens = match fault {
+            Fault::OldCopy if self.copies.contains_key(&place) => {
+                runs && self.may_forget() && self.is_well_known(place)
+            }
             Fault::OldCopy | Fault::DiskLost => runs && self.may_forget(),
             Fault::Blackout | Fault::Weather | Fault::Isolated | Fault::Unheard | Fault::Apart | Fault::Clock => true,
             _ => runs,
@@ -138,6 +141,15 @@ impl World {
                 self.starts_later(place);
             }
         }
+    }
+
+    /// Whether every majority that could let a server in has another one that knows its newest start. Else nobody can tell an
+    /// old copy of it from one that was only down, and what it has acknowledged since may be lost: decision 24.
+    fn is_well_known(&self, place: usize) -> bool {
+        let server = &self.servers[place];
+        let newest = server.start_of(server.node_id());
+        let ignorant = self.servers.iter().filter(|other| other.start_of(server.node_id()) != newest);
+        ignorant.count() <= self.servers.len().saturating_sub(3) / 2
     }
 
     /// A server has lost some of what it had, and that must be noticed.

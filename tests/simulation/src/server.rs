@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use bulla_consensus::{Lane, Member, MemberChange, NodeId, Settings, SubmitError, Transport, Workers};
 use bulla_ledger::RecordId;
-use bulla_storage::{Answer, Batch, Identity, Ledger, StorageError, Store, identity, replace};
+use bulla_storage::{
+    Answer, Batch, Identity, Incarnation, Ledger, StorageError, Store, identity, incarnation, replace,
+};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::{Instant, sleep_until};
 
@@ -167,6 +169,11 @@ impl Server {
             let _in_the_log = store.ledger().store_rest();
             ended.store(true, Ordering::Relaxed);
         });
+    }
+
+    /// The newest start of a server that its disk knows of.
+    pub fn start_of(&self, node_id: NodeId) -> Option<Incarnation> {
+        incarnation::read(self.disk.path(HOME)).ok()?.remove(&node_id)
     }
 
     /// Puts an empty disk in the place of the old one.

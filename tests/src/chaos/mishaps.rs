@@ -7,7 +7,7 @@ use std::time::Duration;
 use bulla_api::ports::free_ports;
 use bulla_client::{Client, ClientError, ClientOptions, PartyRequest, Stage};
 use bulla_node::config::ClusterConfig;
-use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use rustix::fs::{FallocateFlags, fallocate, statvfs, syncfs};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
@@ -168,6 +168,10 @@ impl Site {
         self.cluster.kill(follower).await;
         remove_dir_all(self.data_dir(follower)).expect("a data directory");
         rename(copy, self.data_dir(follower)).expect("the copy");
+        if let Ok(disk) = &self.disk {
+            // Else the power cut of the next round takes those files of the copy that no server has written since.
+            syncfs(File::open(disk.seen_at()).expect("a directory")).expect("a disk that works");
+        }
         let before = self.cluster.log(follower).len();
         self.cluster.start_server(follower).await;
         until("it is told", async || self.cluster.log(follower)[before..].contains("an old copy").then_some(())).await;

@@ -79,10 +79,9 @@ impl Consensus {
                     last_membership: membership.try_into().map_err(told)?,
                 };
                 let alone = Arc::new(self.engine.pulling.clone().lock_owned().await);
-                let engine = self.engine.clone();
+                let (engine, snapshot) = (self.engine.clone(), Snapshot { meta, snapshot: manifest });
                 // A task of its own: a peer that hangs up must not let the next one in while this goes on, and what takes
                 // longer than a peer waits must not begin anew each time.
-                let snapshot = Snapshot { meta, snapshot: manifest };
                 let install = tokio::spawn(async move { engine.install(from, vote.into(), snapshot, &alone).await });
                 let response = install.await.map_err(told)?.map_err(told)?;
                 Reply::Snapshot { vote: (&response.vote).into() }

@@ -38,8 +38,8 @@ impl Engine {
         snapshot: Snapshot,
         alone: &Arc<OwnedMutexGuard<()>>,
     ) -> Result<SnapshotResponse<TypeConfig>, PullError> {
-        // openraft sees that only by what it knows to be committed, and a new leader that has heard no answer has told it
-        // nothing of that. It would go back to the snapshot from later entries of the same leader.
+        // openraft leaves a snapshot out only if it knows that its last entry is committed, and a new leader that has heard no
+        // answer has not told it so. It would go back to the snapshot from later entries of the same leader.
         let leader_commit = snapshot.meta.last_log_id;
         let heartbeat = || {
             self.raft.append_entries(AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit })

@@ -153,7 +153,7 @@ impl Ledger {
                         }
                     }
                     Fix::Holding(key) => {
-                        // Else they would count on redb having none of those that have come since they began.
+                        // A run whose holdings are not made leaves out whoever had an asset in between, and would never remove this row.
                         snapshot.unwritten.make_holdings();
                         changes.change(Of::Holdings, &[(key, is_holding(&*snapshot, key)?.then_some(&[]))])?;
                     }

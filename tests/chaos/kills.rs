@@ -59,7 +59,7 @@ async fn a_server_that_is_killed_at_each_fsync_of_its_start_in_turn_takes_part_w
             Err(why) => return skipped(&why),
         }
     }
-    for file in ["incarnations.partial", "incarnations.again.partial"] {
+    for file in ["original.partial", "incarnations.partial", "incarnations.again.partial"] {
         told += &doomed(&cluster, killed, &paths(&cluster.config().node(killed).unwrap().data, file), 1).await.unwrap();
     }
     cluster.start_server(killed).await;

@@ -45,6 +45,24 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
+fn put_back(copy: &Path, data: &Path) {
+    fs::remove_dir_all(data).unwrap();
+    fs::rename(copy, data).unwrap();
+}
+
+/// Puts a copy of a data directory in its place, as whoever moves it to another disk does.
+fn move_by_copying(data: &Path) {
+    let copied = data.with_extension("copy");
+    copy(data, &copied);
+    put_back(&copied, data);
+}
+
+/// Whether a server acknowledges a record within more time than an election takes.
+async fn records(node: &Node) -> bool {
+    let enrol = plain(Transfer::enroll(record_id(7, 1), party(7)));
+    matches!(tokio::time::timeout(Duration::from_secs(2), node.submit(enrol)).await, Ok(Ok(_)))
+}
+
 /// The third server never had the record, and the one that has it is down: with the vote of the one that lost its disk
 /// the third would lead, and the record would be gone.
 #[tokio::test(flavor = "multi_thread")]
@@ -61,9 +79,7 @@ async fn a_lost_disk_is_no_part_of_a_majority_before_it_has_what_it_acknowledged
     cluster.set_cut(behind, false);
     cluster.start_node(lost).await;
     quarantine(cluster.node(lost), &format!("node-{leader}")).await;
-    let enrol = plain(Transfer::enroll(record_id(7, 1), party(7)));
-    let refused = tokio::time::timeout(Duration::from_secs(2), cluster.node(behind).submit(enrol));
-    assert!(!matches!(refused.await, Ok(Ok(_))), "the two have no majority");
+    assert!(!records(cluster.node(behind)).await, "the two have no majority");
 
     cluster.start_node(leader).await;
     healed(&cluster, "server_replaced", lost).await;
@@ -118,8 +134,7 @@ async fn a_server_that_was_replaced_is_refused_for_ever_and_the_new_one_is_not()
         assert!(matches!(refused, Err(StorageError::Quarantined { .. })), "{refused:?}");
         cluster.stop_node(server).await;
     }
-    fs::remove_dir_all(&data).unwrap();
-    fs::rename(&new, &data).unwrap();
+    put_back(&new, &data);
     cluster.start_node(server).await;
     hand_over(&cluster, leader, 1).await;
     assert_eq!(cluster.node(server).quarantine(), None);
@@ -141,13 +156,89 @@ async fn an_old_copy_of_a_directory_is_noticed_and_rebuilt() {
         hand_over(&cluster, leader, 1).await;
         cluster.stop_node(server).await;
         prepare(&old, &data);
-        fs::remove_dir_all(&data).unwrap();
-        fs::rename(&old, &data).unwrap();
+        // As an image of the whole disk would be: it does not know itself for a copy.
+        fs::remove_file(old.join("original")).unwrap();
+        put_back(&old, &data);
         cluster.start_node(server).await;
         healed(&cluster, "directory_outdated", server).await;
         let leader = cluster.leader().await;
         hand_over(&cluster, leader, 2).await;
     }
+}
+
+/// The third server knows of nothing that the copy has not, and the one that has the record is down. Seed 6000000872.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_copy_is_no_majority_with_a_server_that_was_away_since_it_was_made() {
+    let (mut cluster, leader, [server, behind]) = furnished().await;
+    let (data, old) = (cluster.data_dir(server), cluster.data_dir(server).with_extension("old"));
+    cluster.set_cut(behind, true);
+    cluster.stop_node(server).await;
+    copy(&data, &old);
+    cluster.start_node(server).await;
+    let transfer = || plain(Transfer::transfer(record_id(9, 1), asset(1), party(1), party(2)));
+    until("the two record", async || cluster.node(leader).submit(transfer()).await.ok()).await;
+    for node_id in [leader, server] {
+        cluster.stop_node(node_id).await;
+    }
+    put_back(&old, &data);
+    cluster.set_cut(behind, false);
+    for _start in 0..2 {
+        cluster.start_node(server).await;
+        assert!(!records(cluster.node(behind)).await, "the two have no majority");
+        cluster.stop_node(server).await;
+    }
+
+    for node_id in [leader, server] {
+        cluster.start_node(node_id).await;
+    }
+    healed(&cluster, "directory_outdated", server).await;
+    hand_over(&cluster, leader, 2).await;
+    for node in cluster.nodes() {
+        assert_eq!(node.asset(asset(1)).unwrap().unwrap().holder, party(2));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_that_nobody_has_anything_against_is_rebuilt_unless_a_person_vouches_for_it() {
+    let (mut cluster, leader, [server, other]) = furnished().await;
+    let data = cluster.data_dir(server);
+    for node_id in [server, other] {
+        cluster.stop_node(node_id).await;
+    }
+    move_by_copying(&data);
+    fs::remove_file(data.join("original")).unwrap();
+    cluster.start_node(server).await;
+    until("the two record", async || records(cluster.node(leader)).await.then_some(())).await;
+    cluster.start_node(other).await;
+    hand_over(&cluster, leader, 1).await;
+    assert_eq!(cluster.node(leader).ledger().incident_count().unwrap(), (0, 0));
+
+    cluster.stop_node(server).await;
+    move_by_copying(&data);
+    cluster.start_node(server).await;
+    healed(&cluster, "directory_outdated", server).await;
+    hand_over(&cluster, leader, 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn directories_that_were_all_copied_are_left_as_they_are_until_a_person_vouches_for_most() {
+    let (mut cluster, ..) = furnished().await;
+    for node_id in 1..=3 {
+        cluster.stop_node(node_id).await;
+        move_by_copying(&cluster.data_dir(node_id));
+    }
+    for node_id in 1..=3 {
+        cluster.start_node(node_id).await;
+    }
+    assert!(!records(cluster.node(1)).await, "all of them may be old");
+    for node_id in [1, 2] {
+        assert_eq!(cluster.node(node_id).quarantine(), None);
+        cluster.stop_node(node_id).await;
+        fs::remove_file(cluster.data_dir(node_id).join("original")).unwrap();
+        cluster.start_node(node_id).await;
+    }
+    healed(&cluster, "directory_outdated", 3).await;
+    hand_over(&cluster, 1, 1).await;
 }
 
 /// With two servers there would be no majority that it could be rebuilt from.

@@ -67,7 +67,7 @@ fn bugs_of_the_log_break_a_promise_of_raft_before_one_of_the_ledger() {
 }
 
 const SEEDS: u64 = 60;
-const FAULTS: usize = 18;
+const FAULTS: usize = 19;
 const PROMISES: usize = 14;
 const SEEDS_TO_FIND: u64 = 40;
 const SEEDS_TO_FIND_ANEW: u64 = 200;

@@ -39,7 +39,7 @@ pub(crate) struct Memory {
     pub(crate) signed_height: Option<u64>,
     /// The last entry that the other one has acknowledged to it, if it leads.
     pub(crate) matched_index: Option<u64>,
-    /// How far its own log goes; `None` when it has forgotten something itself.
+    /// How far its own log goes; `None` when it has forgotten something itself, or is a copy that may have.
     pub(crate) log_end: Option<LogEnd>,
     pub(crate) known: Vec<(NodeId, [u8; Incarnation::LEN])>,
 }
@@ -117,7 +117,7 @@ impl Doorkeeper {
     fn remember(&self, from: NodeId) -> Memory {
         let has_forgotten = self.store.quarantine().is_some_and(|mark| mark.reason.has_forgotten());
         let log_end = match &self.run {
-            _ if has_forgotten => None,
+            _ if has_forgotten || self.fence.is_copy() => None,
             Some(run) => Some(run.engine.log_tail.end()),
             None => LogEnd::durable(self.store.raft_log()).ok(),
         };

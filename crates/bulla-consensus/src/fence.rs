@@ -9,11 +9,12 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use bulla_storage::disk::DiskPath;
-use bulla_storage::{Incarnation, StorageError, Store, incarnation};
+use bulla_storage::{Incarnation, StorageError, Store, incarnation, original};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::sync::watch;
@@ -41,6 +42,8 @@ pub(crate) struct Fence {
     /// Held while `known` changes, on the disk first.
     changing: Mutex<()>,
     standing: watch::Sender<Standing>,
+    /// Whether the directory is a copy of which no start has counted yet.
+    is_copy: AtomicBool,
     /// How many processes were refused as second ones, and the last of them.
     doubles: Mutex<(u64, Option<Uuid>)>,
     /// Held by every call to another server that is not answered yet.
@@ -129,6 +132,12 @@ impl Fence {
             true => BTreeMap::new(),
             false => incarnation::read(store.path()).map_err(io::Error::other)?,
         };
+        // It may have others one day, and then a copy of today is an old one. That is no reason not to start on a full disk.
+        if alone && let Err(error) = original::claim(store.path()) {
+            tracing::warn!(%error, "copies of this data directory may not know that they are");
+        }
+        let is_believed = is_let_in || settings.workers.have(Bug::CopyBelieved);
+        let is_copy = !is_believed && original::is_copy(store.path()).map_err(io::Error::other)?;
         let mine = Incarnation {
             number: known.get(&settings.node_id).map_or(0, |last| last.number) + 1,
             instance_id: store.identity().instance_id,
@@ -142,6 +151,7 @@ impl Fence {
             mine: RwLock::new(mine),
             known: RwLock::new(known),
             changing: Mutex::default(),
+            is_copy: AtomicBool::new(is_copy),
             doubles: Mutex::default(),
             calls: Arc::default(),
             standing: watch::Sender::new(if is_let_in { Standing::LetIn } else { Standing::Asking }),
@@ -162,6 +172,11 @@ impl Fence {
         *self.standing.borrow() == Standing::LetIn
     }
 
+    /// Whether the directory is a copy, which may have less than this server has acknowledged.
+    pub(crate) fn is_copy(&self) -> bool {
+        self.is_copy.load(Ordering::Relaxed)
+    }
+
     /// The others know this server: it may take part.
     pub(crate) fn let_in(&self) {
         self.standing.send_replace(Standing::LetIn);
@@ -175,8 +190,11 @@ impl Fence {
     }
 
     /// Has this start count, durably, before others write it down: the next one will have a greater number. One that nobody
-    /// would let in must not count, or an old copy would pass for a later start after enough of them.
+    /// would let in must not count, or an old copy would pass for a later start after enough of them. From now on this directory is
+    /// the original.
     pub(crate) fn count(&self) -> Result<(), StorageError> {
+        original::claim(&self.directory)?;
+        self.is_copy.store(false, Ordering::Relaxed);
         let mine = self.mine();
         self.change(|known, me| {
             known.insert(me, mine);

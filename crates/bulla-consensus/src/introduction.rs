@@ -27,7 +27,7 @@ use crate::transport::NodeId;
 use crate::wire;
 
 /// How long to wait before those who did not answer are asked again.
-const AGAIN: Duration = Duration::from_millis(100);
+pub(crate) const AGAIN: Duration = Duration::from_millis(100);
 
 /// How long to wait before a disk is tried again.
 const DISK_AGAIN: Duration = Duration::from_secs(1);
@@ -51,6 +51,8 @@ pub(crate) enum Refusal {
     Doubled,
     /// They know what this directory does not.
     Forgotten(String),
+    /// This directory is a copy, and they can do without what it has.
+    Copied,
 }
 
 impl fmt::Display for Refusal {
@@ -60,6 +62,7 @@ impl fmt::Display for Refusal {
             Self::Earlier => f.write_str("the other servers know this server by a data directory that was made later"),
             Self::Doubled => f.write_str("another process runs as this server"),
             Self::Forgotten(what) => write!(f, "this data directory is an old copy: {what}"),
+            Self::Copied => f.write_str("this data directory is a copy, and may be an old one"),
         }
     }
 }
@@ -78,7 +81,7 @@ impl Refusal {
                  the ledger and add one with a new id"
             }
             Self::Doubled => "stop one of the two; if this one is to stay, start it again after that",
-            Self::Forgotten(_) => "start this server again",
+            Self::Forgotten(_) | Self::Copied => "start this server again",
         };
         format!("{self}: {remedy}")
     }
@@ -89,7 +92,8 @@ impl Introduction<'_> {
     /// when this process has been let in before.
     ///
     /// They are asked twice. Until a majority would let it in, nobody writes this start down, and it does not count: a copy
-    /// that is refused now is refused however often it is started. See decision 32.
+    /// that is refused now is refused however often it is started. See decision 32. A directory that knows itself
+    /// for a copy is not let in: see [`Introduction::doubt`].
     ///
     /// # Errors
     /// Why it must not take part with this directory as it is.
@@ -102,6 +106,9 @@ impl Introduction<'_> {
         // Blocks that were adopted take the place of entries that never were in this log.
         let covered = ReplayFrom::of_store(self.store).map_err(unread)?.last_applied.map(|log_id| log_id.index);
         log_end.last_index = log_end.last_index.max(covered);
+        if self.fence.is_copy() {
+            match self.doubt(log_end).await? {}
+        }
         self.welcomed(Purpose::MayEnter, log_end).await?;
         self.count().await;
         self.welcomed(Purpose::Enter, log_end).await?;
@@ -122,26 +129,8 @@ impl Introduction<'_> {
                     true => timeout_at(patience, asked.next()).await.unwrap_or(None),
                     false => asked.next().await,
                 };
-                match answer {
-                    None => break,
-                    Some((_, Admission::Welcome(memory))) => {
-                        if let Some(forgotten) = forgotten(&memory, self.store.guard().last_height(), log_end) {
-                            return Err(Refusal::Forgotten(forgotten));
-                        }
-                        self.hear(&memory).await;
-                        welcomes += 1;
-                    }
-                    Some((_, Admission::OtherDirectory)) => return Err(Refusal::OtherDirectory),
-                    Some((_, Admission::Doubled)) => return Err(Refusal::Doubled),
-                    Some((_, Admission::Outdated { number })) => {
-                        let mine = self.fence.mine().number;
-                        let what = format!("the others know its start number {number}, and this is only number {mine}");
-                        return Err(Refusal::Forgotten(what));
-                    }
-                    Some((peer, Admission::Failed(why))) => {
-                        tracing::debug!(peer, why, "a server does not let this one in")
-                    }
-                }
+                let Some((peer, answer)) = answer else { break };
+                welcomes += usize::from(self.welcome(peer, answer, log_end).await?.is_some());
             }
             if self.is_majority(welcomes) {
                 return Ok(());
@@ -151,6 +140,35 @@ impl Introduction<'_> {
             }
             tell(self.told, "another server that answers".into());
             sleep(AGAIN).await;
+        }
+    }
+
+    /// What a server remembers that would let this one in; nothing if it cannot say so now.
+    pub(crate) async fn welcome(
+        &self,
+        peer: NodeId,
+        answer: Admission,
+        log_end: LogEnd,
+    ) -> Result<Option<Memory>, Refusal> {
+        match answer {
+            Admission::Welcome(memory) => {
+                if let Some(forgotten) = forgotten(&memory, self.store.guard().last_height(), log_end) {
+                    return Err(Refusal::Forgotten(forgotten));
+                }
+                self.hear(&memory).await;
+                Ok(Some(memory))
+            }
+            Admission::OtherDirectory => Err(Refusal::OtherDirectory),
+            Admission::Doubled => Err(Refusal::Doubled),
+            Admission::Outdated { number } => {
+                let mine = self.fence.mine().number;
+                let what = format!("the others know its start number {number}, and this is only number {mine}");
+                Err(Refusal::Forgotten(what))
+            }
+            Admission::Failed(why) => {
+                tracing::debug!(peer, why, "a server does not let this one in");
+                Ok(None)
+            }
         }
     }
 
@@ -231,7 +249,7 @@ impl Introduction<'_> {
         }
     }
 
-    async fn ask(&self, peer: NodeId, purpose: Purpose) -> (NodeId, Admission) {
+    pub(crate) async fn ask(&self, peer: NodeId, purpose: Purpose) -> (NodeId, Admission) {
         let asked = self.fence.knock(peer, purpose, SMALL_REQUEST).map(|answer| match answer {
             Ok(answer) => wire::decode("answer to a server that knocks", &answer).map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
@@ -249,7 +267,7 @@ impl Introduction<'_> {
 
     /// The others that belong to the ledger. One that does not belong to it itself knows only its founders, who may all have
     /// left, so it asks everybody.
-    fn peers(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn peers(&self) -> impl Iterator<Item = NodeId> {
         let me = self.settings.node_id;
         let servers = match self.belongs() {
             true => voters(self.settings, self.store),
@@ -275,7 +293,7 @@ impl Introduction<'_> {
         }
     }
 
-    fn are_most(&self, servers: usize) -> bool {
+    pub(crate) fn are_most(&self, servers: usize) -> bool {
         2 * servers > self.store.ledger().configuration().nodes.len()
     }
 }

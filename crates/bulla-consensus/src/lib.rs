@@ -14,6 +14,7 @@ mod consensus;
 mod deviation;
 #[cfg(test)]
 mod disk_suite;
+mod doubt;
 mod engine;
 mod envelope;
 mod erasure;

@@ -18,6 +18,8 @@ pub enum Bug {
     AttestsUnstored,
     /// Every server is let in, whatever it has forgotten.
     FenceOpen,
+    /// A data directory does not notice that it is a copy.
+    CopyBelieved,
     /// A server applies what came together in an order of its own.
     OwnOrder,
     /// Erased payloads stay in the files of the log.

@@ -87,6 +87,11 @@ impl Directory {
         self.root.join("incarnations.again")
     }
 
+    /// By which a copy of the directory is told.
+    pub(crate) fn original(&self) -> DiskPath {
+        self.root.join("original")
+    }
+
     /// The databases of ledgers that were not to be believed.
     pub(crate) fn databases_set_aside(&self) -> Result<Vec<DiskPath>, StorageError> {
         let aside = self.set_aside();

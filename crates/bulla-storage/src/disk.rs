@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 pub use redb::StorageBackend;
 use redb::backends::FileBackend;
-use rustix::fs::{Advice, fadvise, statvfs};
+use rustix::fs::{Advice, AtFlags, CWD, StatxFlags, fadvise, statvfs, statx};
+use rustix::io::Errno;
 
 use crate::error::StorageError;
 use crate::shred::blank;
@@ -32,6 +33,9 @@ pub trait Disk: Debug + Send + Sync + 'static {
 
     /// What is at this path.
     fn look(&self, path: &Path) -> io::Result<Found>;
+
+    /// When a file was made, nanoseconds after 1970; `None` where that is not kept. It stays when the file is written to or renamed.
+    fn birth(&self, path: &Path) -> io::Result<Option<i128>>;
 
     /// Everything in a directory, in any order.
     fn list(&self, path: &Path) -> io::Result<Vec<PathBuf>>;
@@ -148,6 +152,10 @@ impl DiskPath {
             Found::File { bytes } => Ok(bytes),
             Found::Directory => Ok(0),
         }
+    }
+
+    pub(crate) fn birth(&self) -> Result<Option<i128>, StorageError> {
+        self.disk.birth(&self.path).map_err(StorageError::io("look at", self))
     }
 
     pub(crate) fn open(&self, access: Access) -> Result<DiskFile, StorageError> {
@@ -361,6 +369,16 @@ impl Disk for SystemDisk {
     fn look(&self, path: &Path) -> io::Result<Found> {
         let found = fs::metadata(path)?;
         Ok(if found.is_dir() { Found::Directory } else { Found::File { bytes: found.len() } })
+    }
+
+    /// The standard library asks for it only where it is built with glibc.
+    fn birth(&self, path: &Path) -> io::Result<Option<i128>> {
+        let found = match statx(CWD, path, AtFlags::empty(), StatxFlags::BTIME) {
+            Err(Errno::NOSYS) => return Ok(None),
+            found => found?,
+        };
+        let ns = i128::from(found.stx_btime.tv_sec) * 1_000_000_000 + i128::from(found.stx_btime.tv_nsec);
+        Ok(StatxFlags::from_bits_retain(found.stx_mask).contains(StatxFlags::BTIME).then_some(ns))
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<PathBuf>> {

@@ -50,6 +50,7 @@ mod log_segment;
 mod manifest;
 mod mend;
 mod newer_commit;
+pub mod original;
 mod overlay;
 mod packed;
 #[doc(hidden)]

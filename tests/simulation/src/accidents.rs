@@ -29,9 +29,6 @@ impl World {
         let lasts = self.tick + 1 + self.chance.below(ticks_max) as u64;
         let runs = self.servers[place].runs();
         let happens = match fault {
-            Fault::OldCopy if self.copies.contains_key(&place) => {
-                runs && self.may_forget() && self.is_well_known(place)
-            }
             Fault::OldCopy | Fault::DiskLost => runs && self.may_forget(),
             Fault::Blackout | Fault::Weather | Fault::Isolated | Fault::Unheard | Fault::Apart | Fault::Clock => true,
             _ => runs,
@@ -116,9 +113,13 @@ impl World {
             }
             Fault::OldCopy => {
                 self.servers[place].kill();
-                // Somebody copies the directory of a server that stands still, and puts it back some other time.
+                // Somebody copies the directory of a server that stands still, or its whole disk, and puts it back some other time.
                 match self.copies.remove(&place) {
-                    Some(copy) => {
+                    Some(mut copy) => {
+                        match self.tick.is_multiple_of(2) && self.is_well_known(place) {
+                            true => *self.report.faults.entry("OldImage".to_owned()).or_default() += 1,
+                            false => copy = copy.copied(),
+                        }
                         self.servers[place].disk = MemoryDisk::new(copy);
                         self.forgets_beside(place, other);
                     }
@@ -144,7 +145,7 @@ impl World {
     }
 
     /// Whether every majority that could let a server in has another one that knows its newest start. Else nobody can tell an
-    /// old copy of it from one that was only down, and what it has acknowledged since may be lost: decision 24.
+    /// old image of its disk from a server that was only down, and what it has acknowledged since may be lost: decision 67.
     fn is_well_known(&self, place: usize) -> bool {
         let server = &self.servers[place];
         let newest = server.start_of(server.node_id());

@@ -76,6 +76,32 @@ impl World {
         self.time_until("lost writes are noticed, and made good", |world| world.forgetful.is_none()).map(drop)
     }
 
+    /// As many servers as can be are down while the others record. Then these go down, and one of them comes back with a copy
+    /// from before, to those who know no better. Chance brings that about in one run of thousands.
+    ///
+    /// # Errors
+    /// When they take themselves for a majority, and so lose what was recorded.
+    pub(super) fn old_copy_meets_those_who_were_away(&mut self) -> Result<(), String> {
+        let count = self.servers.len();
+        let places: Vec<usize> = (0..count).map(|nth| (self.tick as usize + nth) % count).collect();
+        let (away, others) = places.split_at(count / 2 + 1);
+        let (copied, before) = (away[0], self.most_leaves());
+        self.say(&format!("{} servers are killed, and node {} is copied and goes on", away.len(), copied + 1));
+        away.iter().for_each(|place| self.servers[*place].kill());
+        let copy = self.servers[copied].disk.contents().copied();
+        self.starts_later(copied);
+        self.clients.busy = true;
+        self.time_until("most servers record", |world| leaves(&world.servers[copied]) > before + 1)?;
+        self.say("the others are killed, the copy is put back, and those start who were away");
+        self.servers.iter_mut().for_each(Server::kill);
+        self.servers[copied].disk = MemoryDisk::new(copy);
+        self.forgets(copied);
+        self.starts.extend(away.iter().map(|place| (*place, self.tick)));
+        (0..LEFT_ALONE_FOR).try_for_each(|_| self.pass())?;
+        others.iter().for_each(|place| self.starts_later(*place));
+        self.heal()
+    }
+
     /// Milliseconds that pass until something is so.
     pub(super) fn time_until(&mut self, what: &str, is_so: impl Fn(&World) -> bool) -> Result<u64, String> {
         let began = self.tick;
@@ -107,6 +133,8 @@ const HEALS_MS_MAX: u64 = 5_000;
 const MISSED_LEAVES: u64 = 50;
 /// Ticks: an only client spends most of them asking the server that is cut off.
 const CUT_FOR_MAX: u64 = 8_000;
+/// Ticks for some elections, and for a client to find who has won.
+const LEFT_ALONE_FOR: u64 = 2_000;
 /// Ticks for a disk that is well, and a network that is.
 const ANSWER_ARRIVES_IN: u64 = 10;
 /// Ticks: a client may ask the wrong server some times, for 5 s each.

@@ -23,12 +23,13 @@ pub struct Planted {
 }
 
 /// All of them.
-pub const PLANTED: [Planted; 17] = [
+pub const PLANTED: [Planted; 18] = [
     code("entries", "log entries are acknowledged before they are durable", 206, "durable", Bug::EntriesNotDurable),
     code("vote", "a vote is given and not written down", 13, "one leader", Bug::VoteNotWritten),
     code("no-guard", "a root is signed without the guard", 1, "signed once", Bug::GuardLeftOut),
     code("unstored", "a table is attested to before it is stored", 4, "sealed by all", Bug::AttestsUnstored),
     code("no-fence", "a server that has forgotten something votes and counts", 12, "one history", Bug::FenceOpen),
+    code("copy", "a copy of a directory is let in by any majority", 10, "log matching", Bug::CopyBelieved),
     code("own-order", "a server applies requests in an order of its own", 1, "durable", Bug::OwnOrder),
     code("erased-log", "erased payloads stay in the files of the log", 19, "erased", Bug::LogKeepsErased),
     code("unasked", "a server denies what it does not have, whatever the others have", 4, "read", Bug::DeniesUnasked),

@@ -261,6 +261,10 @@ impl Disk for MemoryDisk {
         })
     }
 
+    fn birth(&self, path: &Path) -> io::Result<Option<i128>> {
+        Ok(Some(self.state().file(path)? as i128))
+    }
+
     fn list(&self, path: &Path) -> io::Result<Vec<PathBuf>> {
         let state = self.state();
         state.node(path)?;

@@ -31,7 +31,7 @@ pub struct World {
     waited_us: u64,
     pub(super) servers: Vec<Server>,
     /// When each server that does not run is started.
-    starts: BTreeMap<usize, u64>,
+    pub(super) starts: BTreeMap<usize, u64>,
     /// What ends by itself, and when.
     pub(super) ends: Vec<(u64, Ends)>,
     /// Whose clock was ahead at some time.
@@ -122,6 +122,9 @@ impl World {
         }
         if is_timed(self.seed) {
             self.one_at_a_time()?;
+        }
+        if is_put_back(self.seed) {
+            self.old_copy_meets_those_who_were_away()?;
         }
         self.most_go_on()?;
         self.heal()?;
@@ -383,6 +386,11 @@ fn is_thorough(seed: u64) -> bool {
 /// Whether the run ends with accidents that are timed: in one of eight, likewise.
 fn is_timed(seed: u64) -> bool {
     seed % 8 == 6
+}
+
+/// Whether the run ends with an old copy where it is most dangerous: in one of sixteen, likewise.
+fn is_put_back(seed: u64) -> bool {
+    seed % 16 == 10
 }
 
 /// Whether three messages of ten may be lost, and not only one: in one run of sixteen, likewise.

@@ -180,6 +180,18 @@ impl Contents {
         file.seen = Arc::new(seen);
     }
 
+    /// What a program makes of it that copies every file.
+    pub fn copied(&self) -> Self {
+        let (mut files, mut names) = (vec![File::default(); self.files.len()], self.names.clone());
+        for node in names.values_mut() {
+            if let Node::File(file) = node {
+                files.push(File::new(self.files[*file].seen.clone()));
+                *file = files.len() - 1;
+            }
+        }
+        Self { files, durable_names: names.clone(), names, unsynced_names: Vec::new() }
+    }
+
     /// What is there when the power is back.
     pub fn after_power_cut(&self, chance: &mut Chance) -> Self {
         let names = self.names_spared(&mut Luck::any(chance).shares(chance));

@@ -183,6 +183,31 @@ async fn a_server_whose_log_is_ahead_of_a_snapshot_goes_on_with_its_log() {
     receiver.engine.raft.wait(Some(MINUTE)).applied_index(Some(5), "all of its log").await.unwrap();
 }
 
+/// The leader of term 3 reached this server alone; that of term 5 has committed what the one of term 1 had left.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_takes_the_place_of_a_shorter_log_of_a_later_term() {
+    let pair = Pair::new();
+    let store = pair.open(1);
+    record(&store, 10);
+    let _sender = pair.start(1, store).await;
+    let receiver = pair.start(2, pair.open(2)).await;
+    let append = async |term, prev_log_id, entries, leader_commit| {
+        let rpc = AppendEntriesRequest { vote: Vote::new_committed(term, 1), prev_log_id, entries, leader_commit };
+        receiver.handle(1, Lane::Append, message::append(&rpc)).await
+    };
+
+    let blank = |term, index| Entry { log_id: wire::log_id(term, index), payload: Payload::Blank };
+    append(3, None, vec![blank(1, 0), blank(1, 1), blank(3, 2), blank(3, 3)], None).await;
+    let (reply, _) = ask(&receiver, 1, &snapshot(9)).await;
+    assert!(matches!(reply, Reply::Snapshot { .. }), "{reply:?}");
+    let covered = replay_from(9).last_applied;
+    assert_eq!(receiver.engine.log_tail.end().last_index, covered.map(|log_id| log_id.index));
+
+    let next = covered.unwrap().index + 1;
+    append(5, covered, vec![blank(5, next)], Some(wire::log_id(5, next))).await;
+    receiver.engine.raft.wait(Some(MINUTE)).applied_index(Some(next), "what follows").await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn whoever_watches_is_told_of_every_seal_also_of_blocks_that_came_whole() {
     let pair = Pair::new();

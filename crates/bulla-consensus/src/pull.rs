@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bulla_storage::{Ledger, ReplayPoint, StorageError};
+use openraft::LogIdOptionExt;
 use openraft::raft::{AppendEntriesRequest, SnapshotResponse};
 use tokio::sync::OwnedMutexGuard;
 
@@ -11,7 +12,7 @@ use crate::fetch::Fetcher;
 use crate::message::Part;
 use crate::replay::ReplayFrom;
 use crate::transport::NodeId;
-use crate::types::{Snapshot, SnapshotManifest, TypeConfig, Vote};
+use crate::types::{LogId, Snapshot, SnapshotManifest, TypeConfig, Vote};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PullError {
@@ -47,6 +48,9 @@ impl Engine {
         heartbeat().await.map_err(stopped)?;
         let is_needed = self.raft.with_raft_state(move |state| state.local_committed() < leader_commit.as_ref());
         if is_needed.await.map_err(stopped)? {
+            if let Some(last_covered) = leader_commit {
+                self.drop_overruled(vote, last_covered).await?;
+            }
             self.pull_good_blocks(leader, &snapshot.snapshot, alone).await?;
         }
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
@@ -55,6 +59,20 @@ impl Engine {
         // The leader takes the answer to mean that they are on the disk, and this waits until they are.
         heartbeat().await.map_err(stopped)?;
         installed.map_err(stopped)
+    }
+
+    /// Drops the entries that stand before the end of a snapshot and are of a later term: their leader got them to too few. openraft
+    /// finds only a conflict at that end itself, and would take such a log, though it is shorter, for one that goes further.
+    async fn drop_overruled(&self, vote: Vote, last_covered: LogId) -> Result<(), PullError> {
+        let first = self.raft.with_raft_state(move |state| {
+            let uncommitted = state.local_committed().next_index()..last_covered.index;
+            uncommitted.map_while(|index| state.log_ids.get(index)).find(|log_id| *log_id > last_covered)
+        });
+        let Some(LogId { index, .. }) = first.await.map_err(stopped)? else { return Ok(()) };
+        // Raft cuts its log off where a leader names another entry than it has.
+        let prev_log_id = Some(LogId { index, ..last_covered });
+        let conflict = AppendEntriesRequest { vote, prev_log_id, entries: vec![], leader_commit: None };
+        self.raft.append_entries(conflict).await.map(drop).map_err(stopped)
     }
 
     /// Stages what this node lacks of a snapshot, and makes sure that it can be adopted: Raft, once it is told of one, has

@@ -1,5 +1,6 @@
 //! The promise: servers agree, every one of them signs, and no single one is needed to record.
 
+mod backing_up;
 mod bench;
 mod disks;
 mod embedded;

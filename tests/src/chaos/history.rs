@@ -56,7 +56,7 @@ impl History {
     }
 
     /// All that was acknowledged stands at every server where it was said, in an order that fits the clock; all of it is
-    /// sealed, receipts prove it, and the ledger verifies.
+    /// sealed, receipts prove it, and every record of the ledger follows from those before it by the rules.
     ///
     /// # Panics
     /// When that is not so.
@@ -71,7 +71,7 @@ impl History {
         }
         self.check_receipts(cluster).await;
         std::fs::write(cluster.directory().join("policy.txt"), cluster.policy().to_text()).expect("a file");
-        cluster.succeed(&["verify", "--policy", "policy.txt"]).await;
+        cluster.succeed(&["verify", "--full", "--policy", "policy.txt"]).await;
     }
 
     /// Each record has a place of its own, and none stands before another that was answered before it was sent.

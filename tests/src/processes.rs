@@ -49,7 +49,7 @@ impl ProcessCluster {
             ClusterConfig::local(&directory.path().join("data"), &free_ports(servers).expect("free ports"));
         config.peer.insecure = false;
         config.seal.age_ms_max = 100;
-        std::fs::write(directory.path().join("cluster.toml"), config.to_toml()).expect("a configuration file");
+        std::fs::write(directory.path().join("cluster.toml"), written(&config)).expect("a configuration file");
         let cluster = ProcessCluster {
             program: program.into(),
             outdated: BTreeMap::new(),
@@ -115,7 +115,7 @@ impl ProcessCluster {
     /// From its next start on, every server has another configuration.
     pub fn reconfigure(&mut self, change: impl FnOnce(&mut ClusterConfig)) {
         change(&mut self.config);
-        std::fs::write(self.directory.path().join("cluster.toml"), self.config.to_toml())
+        std::fs::write(self.directory.path().join("cluster.toml"), written(&self.config))
             .expect("a configuration file");
     }
 
@@ -146,7 +146,7 @@ impl ProcessCluster {
     /// Starts another process as a server that runs, by a configuration of its own. It ends when it is dropped.
     pub async fn start_second(&self, node_id: u64, config: &ClusterConfig) -> Child {
         let path = self.directory.path().join("second.toml");
-        std::fs::write(&path, config.to_toml()).expect("a configuration file");
+        std::fs::write(&path, written(config)).expect("a configuration file");
         self.serve(&[], node_id, &path).await
     }
 
@@ -167,7 +167,7 @@ impl ProcessCluster {
 
     /// From its next start on, a server has a configuration of its own: one that names other ways to its peers.
     pub fn configure(&self, node_id: u64, config: &ClusterConfig) {
-        std::fs::write(self.own_config(node_id), config.to_toml()).expect("a configuration file");
+        std::fs::write(self.own_config(node_id), written(config)).expect("a configuration file");
     }
 
     fn own_config(&self, node_id: u64) -> PathBuf {
@@ -336,3 +336,18 @@ impl Drop for ProcessCluster {
 }
 
 const LINES_TOLD: usize = 40;
+
+/// A configuration without what is the default: an earlier program refuses settings that it does not know.
+fn written(config: &ClusterConfig) -> String {
+    let table = |config: &ClusterConfig| config.to_toml().parse::<toml::Table>().expect("it is TOML");
+    let defaults = table(&ClusterConfig { peer: Default::default(), ..ClusterConfig::local(Path::new(""), &[]) });
+    let mut file = table(config);
+    file.retain(|name, section| match (section.as_table_mut(), defaults.get(name)) {
+        (Some(section), Some(default)) => {
+            section.retain(|key, value| default.get(key) != Some(value));
+            !section.is_empty()
+        }
+        _ => true,
+    });
+    file.to_string()
+}

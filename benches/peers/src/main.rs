@@ -58,8 +58,8 @@ struct Arguments {
     /// How long each works about, in seconds
     #[arg(long, value_name = "S", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// Keep the figures in benches/records, with the commit and the machine
-    #[arg(long)]
+    /// Keep the figures in benches/records, with the commit that is checked out and the machine
+    #[arg(long, conflicts_with = "bulla")]
     keep: bool,
     /// Print JSON
     #[arg(long)]

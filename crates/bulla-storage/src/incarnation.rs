@@ -144,6 +144,16 @@ mod tests {
         some().values().for_each(|one| assert_eq!(Incarnation::decode(&one.encode()), *one));
     }
 
+    /// Another format would be taken for damage, and all that is known of the servers forgotten at an upgrade.
+    #[test]
+    fn the_file_is_as_it_was_first_written() {
+        let first = "bulla incarnations v1\n\
+            1 1 00000000-0000-0007-0000-000000000001 00000000-0000-0001-ffff-ffffffffffff\n\
+            3 18446744073709551615 00000000-0000-0007-ffff-ffffffffffff ffffffff-ffff-ffff-ffff-ffffffffffff\n\
+            crc32c 4ac0c484\n";
+        assert_eq!(decode(first), Some(some()));
+    }
+
     #[test]
     fn what_a_later_release_remembers_is_refused_and_not_taken_for_damaged() {
         let home = tempfile::tempdir().unwrap();

@@ -255,6 +255,43 @@ mod tests {
     }
 
     #[test]
+    fn marks_are_as_they_were_first_written() {
+        let first = [
+            "bulla quarantine v1\n\
+             since_us 7\n\
+             sealed unknown\n\
+             stage marked\n\
+             damaged row 00 of table assets is corrupt: it is none\n\
+             crc32c d1616c90\n",
+            "bulla quarantine v1\n\
+             since_us 18446744073709551615\n\
+             sealed 41\n\
+             stage rebuilding\n\
+             other_root 42 0707070707070707070707070707070707070707070707070707070707070707\n\
+             crc32c c477cbb2\n",
+            "bulla quarantine v1\n\
+             since_us 1\n\
+             sealed none\n\
+             stage marked\n\
+             other_root 42 0707070707070707070707070707070707070707070707070707070707070707\n\
+             crc32c 97e8ab52\n",
+            "bulla quarantine v1\n\
+             since_us 1\n\
+             sealed none\n\
+             stage marked\n\
+             outdated table 7 was signed\n\
+             crc32c 63409145\n",
+            "bulla quarantine v1\n\
+             since_us 1\n\
+             sealed unknown\n\
+             stage marked\n\
+             replaced\n\
+             crc32c 408352f7\n",
+        ];
+        assert_eq!(first.map(|text| Quarantine::decode(text).unwrap()), *marks());
+    }
+
+    #[test]
     fn a_mark_of_a_later_release_is_refused_as_such() {
         let home = tempfile::tempdir().unwrap();
         let path = DiskPath::from(home.path()).join("quarantine");

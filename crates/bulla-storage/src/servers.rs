@@ -281,6 +281,17 @@ mod tests {
     }
 
     #[test]
+    fn configurations_are_kept_as_they_were_at_first() {
+        let key = |seed| SigningKey::from_bytes(&[seed; 32]).verifying_key().to_bytes();
+        let nodes = vec![ConfigNode { name: "node-1".into(), public_key: key(1) }];
+        let config = ConfigLeaf::genesis("ledger.example", key(9), nodes).unwrap();
+        let leaf = config.encode();
+        let leaves = [&(leaf.len() as u16).to_be_bytes()[..], &leaf].concat().repeat(2);
+        let first = [&leaves[..], &crc32c::crc32c(&leaves).to_be_bytes()].concat();
+        assert_eq!(from_kept(&first), Some(vec![config; 2]));
+    }
+
+    #[test]
     fn nobody_seals_what_came_after_their_time() {
         let key = |seed| SigningKey::from_bytes(&[seed; 32]);
         let node = |seed| ConfigNode { name: format!("node-{seed}"), public_key: key(seed).verifying_key().to_bytes() };

@@ -13,6 +13,7 @@ use crate::message::Part;
 use crate::replay::ReplayFrom;
 use crate::transport::NodeId;
 use crate::types::{LogId, Snapshot, SnapshotManifest, TypeConfig, Vote};
+use crate::wire;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PullError {
@@ -61,16 +62,21 @@ impl Engine {
         installed.map_err(stopped)
     }
 
-    /// Drops the entries that stand before the end of a snapshot and are of a later term: their leader got them to too few. openraft
-    /// finds only a conflict at that end itself, and would take such a log, though it is shorter, for one that goes further.
+    /// Cuts the log off at the first entry that a snapshot shows never to be committed: one of a later term before its end, or another
+    /// one at its end. openraft overlooks the first, and takes such a log, though it is shorter, for one that goes further. For the
+    /// second it would also drop entries that this server has rightly acknowledged.
     async fn drop_overruled(&self, vote: Vote, last_covered: LogId) -> Result<(), PullError> {
+        let is_overruled = move |log_id: &LogId| match log_id.index == last_covered.index {
+            true => *log_id != last_covered,
+            false => *log_id > last_covered,
+        };
         let first = self.raft.with_raft_state(move |state| {
-            let uncommitted = state.local_committed().next_index()..last_covered.index;
-            uncommitted.map_while(|index| state.log_ids.get(index)).find(|log_id| *log_id > last_covered)
+            let uncommitted = state.local_committed().next_index()..=last_covered.index;
+            uncommitted.map_while(|index| state.log_ids.get(index)).find(is_overruled)
         });
         let Some(LogId { index, .. }) = first.await.map_err(stopped)? else { return Ok(()) };
-        // Raft cuts its log off where a leader names another entry than it has.
-        let prev_log_id = Some(LogId { index, ..last_covered });
+        // Raft cuts where a leader names another entry than it has, and no leader has term 0.
+        let prev_log_id = Some(wire::log_id(0, index));
         let conflict = AppendEntriesRequest { vote, prev_log_id, entries: vec![], leader_commit: None };
         self.raft.append_entries(conflict).await.map(drop).map_err(stopped)
     }

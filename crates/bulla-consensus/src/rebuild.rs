@@ -143,12 +143,18 @@ impl Rebuild<'_> {
             return Ok(mine.last_index);
         }
         let theirs = others.take_place(reason == QuarantineReason::Replaced).await.map_err(NotYet::Wrong)?;
-        if theirs.term > mine.term {
-            // A vote for itself: it follows whoever leads in that term, and votes for nobody else in it.
-            let vote = wire::encode(&WireVote::from(&Vote::new(theirs.term, self.settings.node_id)));
-            self.blocking(move |store| store.raft_log().commit(&[LogOp::Vote(vote.to_vec())])).await.map_err(wrong)?;
-        }
+        self.rise_to(theirs.term).await?;
         Ok(mine.furthest(theirs).last_index)
+    }
+
+    /// Votes for itself in a term, unless it has come that far: it follows whoever leads in it, and votes for nobody else there.
+    async fn rise_to(&self, term: u64) -> Result<(), NotYet> {
+        let mine = LogEnd::durable(self.store.raft_log()).map_err(|error| NotYet::Wrong(error.to_string()))?;
+        if mine.term >= term {
+            return Ok(());
+        }
+        let vote = wire::encode(&WireVote::from(&Vote::new(term, self.settings.node_id)));
+        self.blocking(move |store| store.raft_log().commit(&[LogOp::Vote(vote.to_vec())])).await.map_err(wrong)
     }
 
     fn mark(&self) -> Quarantine {
@@ -257,6 +263,8 @@ impl Rebuild<'_> {
         // The header of the adopted block has been held against it; what a peer says without a new block has not.
         let covers = replay.last_applied.filter(|log_id| Some(log_id.index) >= held);
         let last = covers.ok_or_else(|| NotYet::Wrong("a server has less than it said".into()))?;
+        // Else it would follow a leader of before, and put that one's entries behind later ones.
+        self.rise_to(*last.leader_id).await?;
         let log_id = wire::encode(&WireLogId::from(&last));
         self.blocking(move |store| {
             let purge = LogOp::PurgeTo { index: last.index, log_id: log_id.to_vec() };

@@ -30,6 +30,10 @@ impl Progress {
             }
             _ => {}
         }
+        // It would follow a leader of before, and put that one's entries behind later ones.
+        if state.applied.is_some_and(|applied| applied.term > state.term) {
+            return broken("state ordering");
+        }
         let now = [committed, applied, Some(leaves)];
         let before = self.reached.insert(node_id, now).unwrap_or_default();
         match (0..3).find(|which| now[*which] < before[*which]) {
@@ -69,6 +73,8 @@ mod tests {
         };
         assert_eq!(broken(RaftState { voted_for: 2, has_won: true, last: Some(7), ..well }, 20), None);
         assert_eq!(broken(RaftState { snapshot: Some(6), ..well }, 20).unwrap(), "state ordering");
+        let ahead = Some(EntryId { index: 5, term: 3 });
+        assert_eq!(broken(RaftState { applied: ahead, ..well }, 20).unwrap(), "state ordering");
         assert_eq!(broken(RaftState { term: 1, ..well }, 20).unwrap(), "terms grow");
         assert_eq!(broken(RaftState { voted_for: 2, ..well }, 20).unwrap(), "one vote a term");
         assert_eq!(broken(RaftState { committed: id(6), ..well }, 20).unwrap(), "committed grows");

@@ -17,7 +17,7 @@ use crate::acts::{answer_text, first_items, identities, in_the_end, last_items, 
 use crate::golden;
 
 /// The last one is of the format that is written now.
-const FOLDERS: [&str; 3] = ["data-directory-v1", "data-directory-v2", "data-directory-v3"];
+const FOLDERS: [&str; 4] = ["data-directory-v1", "data-directory-v2", "data-directory-v3", "data-directory-v4"];
 
 /// Which record's receipt was kept: the registration of the desk, which has a payload.
 const RECEIPT_OF: usize = 5;
@@ -29,6 +29,16 @@ async fn the_directory_opens_and_all_its_blocks_verify() {
         let verified = node.ledger().verify_all(&mut |_| {}).unwrap();
         // The third was sealed too, but its seal is a row only once a fourth is stored.
         assert!(verified.blocks >= 3 && verified.sealed_blocks >= 2, "{verified:?}");
+        node.shutdown().await;
+    }
+}
+
+#[tokio::test]
+async fn a_scrub_finds_nothing_wrong_with_it() {
+    for folder in FOLDERS {
+        let (_copy, node) = open_copy(folder).await;
+        assert!(node.wait_scrubbed(node.scrub_now(), PATIENCE).await);
+        assert_eq!(node.scrub_status().found, 0, "{folder}");
         node.shutdown().await;
     }
 }
@@ -159,7 +169,7 @@ async fn a_new_data_directory_is_made() {
     fs::write(folder.join("answers.txt"), text).unwrap();
     node.shutdown().await;
     drop(node);
-    fs::remove_file(data_dir.join("lock")).unwrap();
+    ["lock", "original"].into_iter().for_each(|name| fs::remove_file(data_dir.join(name)).unwrap());
 }
 
 fn all_items() -> Vec<Item> {

@@ -97,8 +97,10 @@ pub struct BlockView {
     pub config: Digest,
     /// The leaf hash of this header.
     pub header_hash: Digest,
-    /// SHA-256 of the block file on the answering server.
-    pub file_sha256: Digest,
+    /// What the answering server knows its block file by: a digest that changes with every byte of it. It is made in another
+    /// way than by earlier releases, so servers differ in it where one of them stored the file before it was upgraded.
+    #[serde(alias = "file_sha256")]
+    pub file_digest: Digest,
     /// Bytes of the block file.
     pub file_bytes: u64,
     /// The signed checkpoint that seals it, verbatim.

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use crate::block_file::{BlockFile, BlockParts};
+use crate::block_file::BlockFile;
 use crate::disk::DiskPath;
 use crate::guard::Guard;
 use crate::refused::Refused;
@@ -27,14 +27,7 @@ pub fn refused(bytes: &[u8]) -> Option<Vec<u8>> {
 pub fn block_file(path: &Path, again: &Path) -> Option<Vec<u8>> {
     let (path, again) = (DiskPath::from(path), DiskPath::from(again));
     let (block, _) = BlockFile::open(&path).and_then(|file| file.read_all()).ok()?;
-    let parts = BlockParts {
-        ledger_id: block.ledger_id,
-        height: block.height,
-        first_leaf: block.first_leaf,
-        leaves: &block.leaves,
-        refused: &block.refused,
-    };
-    parts.write(&again).expect("it can be written");
+    block.parts().write(&again).expect("it can be written");
     Some(again.read().expect("it was just written"))
 }
 

@@ -7,11 +7,12 @@ use bulla_ledger::Payload;
 use bulla_sealing::{AttestationError, Frontier, Header};
 use redb::Database;
 
-use crate::block_file::{Block, FileSum};
+use crate::block_file::Block;
 use crate::catch_up::{Lacking, ReplayPoint, discard};
 use crate::chain::{Chain, Charter};
 use crate::changes::{Changes, Transaction, WithUnwritten};
 use crate::error::StorageError;
+use crate::file_sum::FileSum;
 use crate::fold::{FoldError, fold};
 use crate::ledger::Ledger;
 use crate::manifest::{ManifestRow, block_of_leaf, put_durable, read_chain};

@@ -4,13 +4,13 @@ use std::io::ErrorKind;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bulla_sealing::{Hash, leaf_hash};
-use sha2::{Digest, Sha256};
 use uuid::Uuid;
 
 use crate::block_layout::{Layout, PRELUDE_LEN, Prelude, TRAILER_LEN, Trailer, layout};
-use crate::directory::{partial, publish};
+use crate::block_parts::BlockParts;
 use crate::disk::{Access, DiskFile, DiskPath};
 use crate::error::StorageError;
+use crate::file_sum::FileSum;
 use crate::leaves::{LENGTH_BYTES, Leaves, Seen};
 use crate::manifest::ManifestRow;
 use crate::refused::Refused;
@@ -26,55 +26,10 @@ pub(crate) struct Block {
     pub(crate) refused: Vec<Refused>,
 }
 
-/// A file's length and SHA-256.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct FileSum {
-    pub(crate) bytes: u64,
-    pub(crate) sha256: [u8; 32],
-}
-
-/// What a block is written from.
-pub(crate) struct BlockParts<'a> {
-    pub(crate) ledger_id: Uuid,
-    pub(crate) height: u64,
-    pub(crate) first_leaf: u64,
-    pub(crate) leaves: &'a Leaves,
-    pub(crate) refused: &'a [Refused],
-}
-
-impl BlockParts<'_> {
-    /// Writes the file, durably, under its final name.
-    pub(crate) fn write(&self, path: &DiskPath) -> Result<FileSum, StorageError> {
-        let ends = Vec::from_iter(self.leaves.ends.iter().map(|end| end.to_be_bytes())).into_flattened();
-        let hashes = Vec::from_iter(self.leaves.hashes.iter().map(|hash| hash.0)).into_flattened();
-        let refused: Vec<u8> = self.refused.iter().flat_map(Refused::encode).collect();
-        let sections = [&self.leaves.bytes, &ends, &hashes, &refused];
-        let sum = {
-            let mut writer = Writer::create(path)?;
-            writer.write(&self.prelude().encode())?;
-            for section in sections {
-                writer.write(section)?;
-            }
-            let trailer = Trailer {
-                leaves_len: self.leaves.bytes.len() as u64,
-                sums: sections.map(|section| crc32c::crc32c(section)),
-                file_len: writer.at + TRAILER_LEN as u64,
-            };
-            writer.write(&trailer.encode())?;
-            writer.finish()?
-        };
-        publish(&partial(path), path)?;
-        Ok(sum)
-    }
-
-    fn prelude(&self) -> Prelude {
-        Prelude {
-            leaf_count: u32::try_from(self.leaves.len()).expect("a table closes long before 2^32 leaves"),
-            refused_count: u32::try_from(self.refused.len()).expect("a table closes long before 2^32 refusals"),
-            ledger_id: self.ledger_id,
-            height: self.height,
-            first_leaf: self.first_leaf,
-        }
+impl Block {
+    pub(crate) fn parts(&self) -> BlockParts<'_> {
+        let Self { ledger_id, height, first_leaf, ref leaves, ref refused } = *self;
+        BlockParts { ledger_id, height, first_leaf, leaves, refused }
     }
 }
 
@@ -193,13 +148,13 @@ impl BlockFile {
         let part = |start: u64, end: u64| self.read(start, (end - start) as usize);
         let (prelude, bytes) = (part(0, layout.leaves)?, part(layout.leaves, layout.ends)?);
         let rest = part(layout.ends, layout.end)?;
-        let sha256 = Sha256::new().chain_update(prelude).chain_update(&bytes).chain_update(&rest).finalize().into();
+        let sum = FileSum::of(self.bytes(), &[&prelude, &rest[(layout.hashes - layout.ends) as usize..]]);
         let mut seen = Seen::of(self.prelude.leaf_count);
         seen.take(&bytes, 0);
         let refused = self.check_rest(&seen, &rest)?;
         let Prelude { ledger_id, height, first_leaf, .. } = self.prelude;
         let leaves = Leaves { bytes, ends: seen.ends, hashes: seen.hashes };
-        Ok((Block { ledger_id, height, first_leaf, leaves, refused }, FileSum { bytes: self.bytes(), sha256 }))
+        Ok((Block { ledger_id, height, first_leaf, leaves, refused }, sum))
     }
 
     /// Checks as much as [`BlockFile::read_all`], a piece at a time, and keeps only the hashes that it made of the leaves.
@@ -267,44 +222,6 @@ impl BlockFile {
     }
 }
 
-/// Writes in pieces, each made durable before the next: one big flush would stall the Raft log beside it.
-struct Writer {
-    file: DiskFile,
-    sha: Sha256,
-    at: u64,
-    unsynced: usize,
-}
-
-impl Writer {
-    fn create(path: &DiskPath) -> Result<Self, StorageError> {
-        let partial = partial(path);
-        partial.remove()?;
-        Ok(Self { file: partial.open(Access::Create)?, sha: Sha256::new(), at: 0, unsynced: 0 })
-    }
-
-    fn write(&mut self, mut bytes: &[u8]) -> Result<(), StorageError> {
-        self.sha.update(bytes);
-        while !bytes.is_empty() {
-            let (piece, rest) = bytes.split_at(bytes.len().min(PIECE_BYTES - self.unsynced));
-            self.file.write_at(self.at, piece)?;
-            self.at += piece.len() as u64;
-            self.unsynced += piece.len();
-            if self.unsynced == PIECE_BYTES {
-                self.file.sync()?;
-                self.unsynced = 0;
-            }
-            bytes = rest;
-        }
-        Ok(())
-    }
-
-    fn finish(self) -> Result<FileSum, StorageError> {
-        self.file.sync()?;
-        Ok(FileSum { bytes: self.at, sha256: self.sha.finalize().into() })
-    }
-}
-
 const SECTIONS: [&str; 4] = ["leaves", "offsets", "hashes", "refused requests"];
-const PIECE_BYTES: usize = 8 << 20;
 /// What is read at once stays next to a processor's core until it is hashed.
 const READ_BYTES: usize = 256 << 10;

@@ -4,10 +4,11 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::block_file::{Block, BlockFile, FileSum};
+use crate::block_file::{Block, BlockFile};
 use crate::directory::{height_of, is_partial, partial, publish, write_private};
 use crate::disk::{Access, DiskFile, DiskPath};
 use crate::error::StorageError;
+use crate::file_sum::FileSum;
 use crate::ledger::Ledger;
 use crate::seal_rows::read_sealed_height;
 use crate::shred::destroy;

@@ -1,4 +1,4 @@
-//! Databases of the first release: what it kept in another way is put where it belongs now, when they are opened.
+//! Databases of earlier releases: what those kept in another way is put where it belongs now, when they are opened.
 
 use std::path::Path;
 
@@ -17,11 +17,16 @@ use crate::tables::Of;
 /// [`StorageError::FormatVersion`] when a later release wrote the database: that may have other tables.
 pub(crate) fn bring_up(database: &Database, path: &Path) -> Result<(), StorageError> {
     let format = row_alone(database, path, Of::Meta, FORMAT)?.and_then(|format| format.try_into().ok());
-    if let Some(found) = format.map(u32::from_be_bytes).filter(|found| *found > LEDGER_FORMAT) {
+    let format = format.map(u32::from_be_bytes);
+    if let Some(found) = format.filter(|found| *found > LEDGER_FORMAT) {
         return Err(StorageError::FormatVersion { path: path.to_owned(), found, supported: LEDGER_FORMAT });
     }
     match lacking(database, path)?[..] {
         [Of::Recorded] | [Of::Recorded, Of::Erased, Of::Incidents] => Changes::commit(database, path, take_over),
+        // Its rows stay. The release that wrote them would take the blocks that are stored from now on for damaged.
+        [] if format == Some(SECOND_FORMAT) => {
+            Changes::commit(database, path, |changes| changes.put(Of::Meta, FORMAT, &LEDGER_FORMAT.to_be_bytes()))
+        }
         _ => Ok(()),
     }
 }
@@ -45,6 +50,7 @@ fn take_over(changes: &mut Changes<'_>) -> Result<(), StorageError> {
 }
 
 const FIRST_FORMAT: u32 = 1;
+const SECOND_FORMAT: u32 = 2;
 /// What the row of a recorded id began with.
 const RECORDED: u8 = 0;
 
@@ -68,6 +74,6 @@ pub(crate) mod tests {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("ledger.redb");
         let refused = bring_up(&of_a_later_release(&path), &path);
-        assert!(matches!(refused, Err(StorageError::FormatVersion { found: 3, supported: 2, .. })), "{refused:?}");
+        assert!(matches!(refused, Err(StorageError::FormatVersion { found: 4, supported: 3, .. })), "{refused:?}");
     }
 }

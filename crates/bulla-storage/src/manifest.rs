@@ -3,10 +3,10 @@
 use bulla_sealing::{Hash, Header};
 use uuid::Uuid;
 
-use crate::block_file::FileSum;
 use crate::chain::Chain;
 use crate::changes::Changes;
 use crate::error::StorageError;
+use crate::file_sum::FileSum;
 use crate::ledger::Durable;
 use crate::rows::Rows;
 use crate::tables::Of;
@@ -74,7 +74,7 @@ impl ManifestRow {
         bytes[32..48].copy_from_slice(self.table_id.as_bytes());
         bytes[48..80].copy_from_slice(&self.header_hash.0);
         bytes[80..112].copy_from_slice(&self.root.0);
-        bytes[112..].copy_from_slice(&self.file.sha256);
+        bytes[112..].copy_from_slice(&self.file.digest);
         bytes
     }
 
@@ -86,7 +86,7 @@ impl ManifestRow {
             first_leaf: u64_at(0),
             end_leaf: u64_at(8),
             closed_us: u64_at(16),
-            file: FileSum { bytes: u64_at(24), sha256: hash_at(112) },
+            file: FileSum { bytes: u64_at(24), digest: hash_at(112) },
             table_id: Uuid::from_bytes(bytes[32..48].try_into().expect("16 bytes")),
             header_hash: Hash(hash_at(48)),
             root: Hash(hash_at(80)),

@@ -7,12 +7,13 @@ use bulla_sealing::{Checkpoint, Frontier, Hash};
 use redb::Database;
 use sha2::{Digest, Sha256};
 
-use crate::block_file::{BlockFile, FileSum};
+use crate::block_file::BlockFile;
 use crate::chain::Chain;
 use crate::changes::Changes;
 use crate::directory::make_dir;
 use crate::disk::DiskPath;
 use crate::error::StorageError;
+use crate::file_sum::FileSum;
 use crate::finding::{Fix, RowFix, RowKey};
 use crate::guard::SignedTree;
 use crate::ledger::Ledger;
@@ -76,6 +77,7 @@ impl Ledger {
             return Err(bad("its leaves do not lead to the root that was signed or stored here"));
         }
         let row = row.filter(|row| (row.root, row.end_leaf) == (root, header.leaf_index + 1));
+        let sum = sum.or_as_named(&block, row.map(|row| row.file));
         match row {
             Some(row) if row.file != sum && !self.is_wrong(height, &row.file, &sum, root) => {
                 Err(bad("its leaves are the right ones, but it is not the file that was stored here"))
@@ -112,7 +114,7 @@ impl Ledger {
         };
         let leads =
             || self.log_of_files(height).is_ok_and(|log| log.is_some_and(|log| after(&log, &block).root() == root));
-        ours == *theirs || ours == *named && !leads()
+        ours == *theirs || ours.or_as_named(&block, Some(*named)) == *named && !leads()
     }
 
     /// The name says what is in it, so the same damage is kept once. There is an end to how many are kept.

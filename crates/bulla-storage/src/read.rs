@@ -180,7 +180,7 @@ impl Ledger {
         };
         let header = self.stored_header(&state, height)?.ok_or_else(|| lost(row.end_leaf))?;
         let note = self.seal(&state, height)?.map(|(_, note)| note);
-        Ok(Some(BlockView { header, note, sha256: row.file.sha256, bytes: row.file.bytes }))
+        Ok(Some(BlockView { header, note, digest: row.file.digest, bytes: row.file.bytes }))
     }
 
     /// The checkpoint of the highest sealed block; `None` as long as a restored ledger has sealed nothing under its new

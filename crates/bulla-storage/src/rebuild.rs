@@ -15,11 +15,12 @@ use bulla_sealing::{Checkpoint, Frontier};
 use redb::Database;
 
 use crate::agreed::{AgreedTree, TooFew};
-use crate::block_file::{Block, FileSum};
+use crate::block_file::Block;
 use crate::chain::Charter;
 use crate::directory::{Directory, height_of, make_dir, move_all_into, move_into};
 use crate::disk::DiskPath;
 use crate::error::StorageError;
+use crate::file_sum::FileSum;
 use crate::first_release::bring_up;
 use crate::guard::{Guard, GuardError, SignedTree};
 use crate::identity::Identity;
@@ -427,6 +428,6 @@ mod tests {
         }
         drop(of_a_later_release(&directory.ledger()));
         let opened = open_half_built(&directory, &identity(), &StoreOptions::default());
-        assert!(matches!(opened, Err(StorageError::FormatVersion { found: 3, .. })), "{:?}", opened.map(drop));
+        assert!(matches!(opened, Err(StorageError::FormatVersion { found: 4, .. })), "{:?}", opened.map(drop));
     }
 }

@@ -6,9 +6,10 @@ use bulla_ledger::Record;
 use bulla_sealing::{Checkpoint, Frontier, Hash, Header, SignedNote, subtree_root};
 
 use crate::block_audit::damage;
-use crate::block_file::{Block, BlockFile, FileSum};
+use crate::block_file::{Block, BlockFile};
 use crate::chain::Charter;
 use crate::error::StorageError;
+use crate::file_sum::FileSum;
 use crate::finding::{Finding, Fix, Remedy, RowFix, RowKey};
 use crate::fold::not_the_configuration;
 use crate::ledger::Ledger;
@@ -163,6 +164,7 @@ impl Look<'_> {
             error => found(error.to_string()),
         })?;
         let row = ManifestRow::read(self.stored.rows, self.height).ok().flatten();
+        let sum = sum.or_as_named(&block, row.map(|row| row.file));
         let header = header_of(&block, self.height, &self.ledger.charter()).map_err(&found)?;
         let seal = self.seal(header.leaf_index + 1);
         let log = before.filter(|log| log.size() == block.first_leaf).map(|log| after(log, &block));

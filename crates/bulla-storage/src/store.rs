@@ -362,7 +362,7 @@ pub(crate) fn open(path: &DiskPath, cache_bytes: usize) -> Result<Database, Stor
 }
 
 pub(crate) const FORMAT: &[u8] = b"format";
-/// That of the first release was 1.
-pub(crate) const LEDGER_FORMAT: u32 = 2;
+/// That of the first release was 1. In 2 the manifest had the SHA-256 of whole block files only.
+pub(crate) const LEDGER_FORMAT: u32 = 3;
 const STAMP: &[u8] = b"node";
 pub(crate) const NO_PANIC: &str = "no panic while the mark of the quarantine is held";

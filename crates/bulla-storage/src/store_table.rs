@@ -5,12 +5,13 @@ use std::sync::Arc;
 use bulla_ledger::{NO_LEAF, RecordId};
 use bulla_sealing::{Checkpoint, Hash, Header};
 
-use crate::block_file::{BlockParts, FileSum};
+use crate::block_parts::BlockParts;
 use crate::chain::Charter;
 use crate::changed_rows::{PriorAt, Spent};
 use crate::changes::Changes;
 use crate::erasure::put_erased;
 use crate::error::StorageError;
+use crate::file_sum::FileSum;
 use crate::ledger::Ledger;
 use crate::manifest::{ManifestRow, put_durable};
 use crate::refused::Refused;

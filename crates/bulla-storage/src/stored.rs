@@ -135,7 +135,9 @@ impl<R: Rows> Stored<'_, R> {
     /// Everything in a stored block file: the very bytes that were stored.
     pub(crate) fn block(&self, height: u64) -> Result<Block, StorageError> {
         let (block, sum) = self.blocks.watched(height, self.file(height)?.read_all())?;
-        match ManifestRow::read(self.rows, height)?.is_some_and(|row| row.file == sum) {
+        match ManifestRow::read(self.rows, height)?
+            .is_some_and(|row| row.file == sum.or_as_named(&block, Some(row.file)))
+        {
             true => Ok(block),
             false => self.blocks.watched(height, Err(self.blocks.another(height))),
         }

@@ -10,10 +10,10 @@ use bulla_ledger::{Asset, AssetId, PartyId, Record, RecordId, Transfer};
 use bulla_sealing::{Frontier, Hash, HashSource, Header, subtree_root, table_id};
 use redb::Database;
 
-use crate::block_file::{Block, BlockFile, BlockParts, FileSum};
+use crate::block_file::{Block, BlockFile};
 use crate::changes::Changes;
 use crate::directory::Directory;
-use crate::disk::{DiskPath, Lock};
+use crate::disk::Lock;
 use crate::error::StorageError;
 use crate::guard::{Guard, SignedTree};
 use crate::identity;
@@ -207,7 +207,7 @@ impl Stopped {
             log.extend(&leaves.hashes);
             prev_header = header.leaf_hash();
             let block = Block { height, first_leaf: header.first_leaf, leaves, ..block.clone() };
-            let file = write_block(&block, &self.directory.block(height))?;
+            let file = block.parts().write(&self.directory.block(height))?;
             let row = ManifestRow::of(&header, log.root(), file);
             laid.push((block, header, row));
         }
@@ -274,11 +274,6 @@ fn relinked(
     };
     leaves.push(&header.encode());
     (header, leaves)
-}
-
-fn write_block(block: &Block, path: &DiskPath) -> Result<FileSum, StorageError> {
-    let Block { ledger_id, height, first_leaf, leaves, refused } = block;
-    BlockParts { ledger_id: *ledger_id, height: *height, first_leaf: *first_leaf, leaves, refused }.write(path)
 }
 
 const CACHE_BYTES: usize = 16 << 20;

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use bulla_sealing::{Checkpoint, StateMap};
 
 use crate::block_audit::{damage, read_ahead};
-use crate::block_file::{Block, BlockFile, FileSum};
+use crate::block_file::{Block, BlockFile};
 use crate::chain::Chain;
 use crate::disk::DiskPath;
 use crate::error::StorageError;
+use crate::file_sum::FileSum;
 use crate::fold::{FoldError, fold};
 use crate::ledger::Ledger;
 use crate::manifest::{ManifestRow, read_chain};
@@ -94,8 +95,9 @@ impl Ledger {
             Err(FoldError::Storage(error)) => return Err(error),
             Ok(folded) => folded,
         };
-        let manifest = ManifestRow::of(&header, chain.log.root(), file);
-        if ManifestRow::read(snapshot, height)? != Some(manifest) {
+        let named = ManifestRow::read(snapshot, height)?;
+        let manifest = ManifestRow::of(&header, chain.log.root(), file.or_as_named(&block, named.map(|row| row.file)));
+        if named != Some(manifest) {
             return Err(corrupt("it is not the block that the manifest names"));
         }
         rows.block(&block, table, &manifest)?;

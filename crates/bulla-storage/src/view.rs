@@ -72,8 +72,9 @@ pub struct BlockView {
     pub header: Header,
     /// The checkpoint that ends with it, once sealed.
     pub note: Option<SignedNote>,
-    /// SHA-256 of its file.
-    pub sha256: [u8; 32],
+    /// What its file is known by: SHA-256 of all of it but the leaves and their offsets, for which the leaf hashes in it stand.
+    /// Of a file that a release before decision 68 has stored, of all its bytes.
+    pub digest: [u8; 32],
     /// Length of its file.
     pub bytes: u64,
 }

@@ -32,7 +32,7 @@ pub(crate) async fn blocks(cluster: &mut Cluster) -> Result<u64, Failure> {
     let mut files = Vec::new();
     for client in &clients {
         wait(cluster, client, "the last seal", |view| view.sealed_height >= newest).await?;
-        files.push(client.block(height).await?.file_sha256);
+        files.push(client.block(height).await?.file_digest);
     }
     if files.iter().any(|file| *file != files[0]) {
         return Err(wrong(format!("the servers have different files of block {height}")));

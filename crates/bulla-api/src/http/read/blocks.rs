@@ -100,7 +100,7 @@ fn block_view(block: bulla_node::BlockView) -> BlockView {
         prev_header: header.prev_header.into(),
         config: header.config.into(),
         header_hash: header.leaf_hash().into(),
-        file_sha256: Digest::from(block.sha256),
+        file_digest: Digest::from(block.digest),
         file_bytes: block.bytes,
         checkpoint: block.note.map(|note| note.to_string()),
         later: None,

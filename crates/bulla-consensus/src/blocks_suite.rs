@@ -198,6 +198,7 @@ async fn a_snapshot_takes_the_place_of_a_shorter_log_of_a_later_term() {
 
     let blank = |term, index| Entry { log_id: wire::log_id(term, index), payload: Payload::Blank };
     append(3, None, vec![blank(1, 0), blank(1, 1), blank(3, 2), blank(3, 3)], None).await;
+    assert_eq!(receiver.engine.log_tail.end().last_index, Some(3));
     let (reply, _) = ask(&receiver, 1, &snapshot(9)).await;
     assert!(matches!(reply, Reply::Snapshot { .. }), "{reply:?}");
     let covered = replay_from(9).last_applied;

@@ -97,8 +97,8 @@ pub struct BlockView {
     pub config: Digest,
     /// The leaf hash of this header.
     pub header_hash: Digest,
-    /// What the answering server knows its block file by: a digest that changes with every byte of it. It is made in another
-    /// way than by earlier releases, so servers differ in it where one of them stored the file before it was upgraded.
+    /// What the answering server knows its block file by: SHA-256 of all of it but the leaves and their offsets, for which the leaf
+    /// hashes in it stand. Earlier releases hashed all bytes, so servers differ where one stored the file before it was upgraded.
     #[serde(alias = "file_sha256")]
     pub file_digest: Digest,
     /// Bytes of the block file.

@@ -1,4 +1,4 @@
-//! What the manifest knows a block file by: its length, and a digest that changes with every byte of it.
+//! What the manifest knows a block file by: its length, and a digest in which hashes stand for its leaves.
 //!
 //! The digest is SHA-256 of the file without its leaves and their offsets. The leaf hashes in the rest stand for those, and whoever
 //! reads a whole file holds every leaf against its hash. That is a sixth of the bytes: see decision 68.

@@ -156,7 +156,9 @@ async fn an_authority_that_hangs_or_sends_garbage_holds_nothing_up_and_is_named(
     let proven = until("it stamps again", async || client.timestamp(None).await.ok()).await;
     let newest = client.checkpoint().await.unwrap().sealed.checkpoint.size;
     assert_eq!(proven.sealed.checkpoint.size, newest, "only the newest is stamped, which covers all");
-    assert_eq!(client.cluster().await.unwrap().timestamps.unwrap().problem, None);
+    // The timestamp is served a moment before that.
+    let is_well = async || client.cluster().await.ok()?.timestamps.filter(|timestamps| timestamps.problem.is_none());
+    until("the status names no problem", is_well).await;
     let metrics = String::from_utf8(get(&cluster, 1, "/metrics").await.1).unwrap();
     assert!(metrics.contains(&format!("bulla_timestamp_size{{node=\"1\"}} {newest}")), "{metrics}");
 }

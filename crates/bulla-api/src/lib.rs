@@ -10,6 +10,7 @@ mod access;
 mod administered;
 mod bench;
 mod cli;
+mod counted;
 mod demo;
 mod drill;
 mod html;

@@ -47,6 +47,8 @@ fn begin() {
     describe();
     counter!("bulla_recorded_total").increment(0);
     counter!("bulla_repeated_total").increment(0);
+    gauge!("bulla_waiting_reads").increment(0);
+    gauge!("bulla_peer_requests").increment(0);
 }
 
 /// Counts the answers to transfers. The file of the tokens bounds how many names there are.
@@ -220,6 +222,7 @@ fn describe() {
     describe_counter!("bulla_connections_refused_total", "callers for whom there was no room");
     describe_gauge!("bulla_long_bodies_bytes", "bytes of long request bodies in memory");
     describe_gauge!("bulla_reads", "requests that are reading the ledger");
+    describe_gauge!("bulla_waiting_reads", "requests that wait for their turn to read, or to be given a certificate");
     describe_gauge!("bulla_queue_bytes", "bytes of requests that wait on this node to be recorded");
     describe_gauge!("bulla_certificates", "certificates that are put together, or wait to be sent");
     describe_gauge!("bulla_log_unwritten_bytes", "bytes of entries that wait to be written to the log");
@@ -228,6 +231,7 @@ fn describe() {
     describe_gauge!("bulla_unstored_tables", "closed tables that wait to be written to block files");
     describe_gauge!("bulla_unrecorded_incidents", "reports of incidents that wait to be recorded");
     describe_gauge!("bulla_peer_calls", "calls to other servers that wait to be sent, or for their answer");
+    describe_gauge!("bulla_peer_requests", "calls of other servers that wait, are handled, or whose answer waits");
     describe_counter!("bulla_doubles_refused_total", "processes refused because another one runs as the same server");
     describe_gauge!("bulla_recorded_size", "leaves recorded, headers included");
     describe_gauge!("bulla_sealed_height", "height of the newest sealed block; -1 before the first");

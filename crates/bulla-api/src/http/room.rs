@@ -10,6 +10,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use super::errors::{ApiError, Cause, Overload};
+use crate::counted::Counted;
 
 /// Bytes of a body that always find room, so that few long ones never stand in the way of the many short ones.
 pub(super) const SHORT_BODY_BYTES: usize = 64 << 10;
@@ -119,6 +120,7 @@ async fn one_of(
     patience: Duration,
     overload: Overload,
 ) -> Result<OwnedSemaphorePermit, ApiError> {
+    let _waiting = Counted::by(gauge!("bulla_waiting_reads"));
     match tokio::time::timeout(patience, all.clone().acquire_owned()).await {
         Ok(one) => Ok(one.expect("the semaphore is never closed")),
         Err(_late) => Err(Cause::Overloaded(overload).into()),
@@ -140,6 +142,19 @@ mod tests {
         assert_eq!(room.read(Duration::ZERO).await.unwrap_err().problem().code, "overloaded");
         let (next, ()) = tokio::join!(room.read(patience), async { drop(reading.pop()) });
         assert!(next.is_ok());
+    }
+
+    #[tokio::test]
+    async fn whoever_waits_to_read_is_shown_until_it_gives_up() {
+        let recorder = metrics_exporter_prometheus::PrometheusBuilder::new().build_recorder();
+        let _here = metrics::set_default_local_recorder(&recorder);
+        let room = Room::new(&LimitsSection::default());
+        let _reading = room.reads.acquire_many(READS_MAX as u32).await.unwrap();
+        let mut waiting = Box::pin(room.read(Duration::from_secs(60)));
+        assert!(futures::poll!(&mut waiting).is_pending());
+        assert!(recorder.handle().render().contains("bulla_waiting_reads 1\n"));
+        drop(waiting);
+        assert!(recorder.handle().render().contains("bulla_waiting_reads 0\n"));
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 3)]

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bulla_node::{CertifiedInstance, Lane, NodeId, PeerHandler};
 use bytes::Bytes;
+use metrics::gauge;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
@@ -11,6 +12,7 @@ use tokio::task::JoinSet;
 use super::READ_BUFFER_BYTES;
 use super::frame::{BODY_BYTES_MAX, Frame, Kind, read_frame, write_frame};
 use super::security::Secured;
+use crate::counted::Counted;
 
 /// Answers the requests of the peer `from` until the connection fails or `unwanted` resolves, and
 /// says which. When it returns, none of its handlers runs any more.
@@ -39,7 +41,7 @@ struct Requests<'a> {
     instance: Option<CertifiedInstance>,
     lane: Lane,
     handler: &'a dyn PeerHandler,
-    answers: mpsc::Sender<Frame>,
+    answers: mpsc::Sender<(Frame, Counted)>,
 }
 
 impl Requests<'_> {
@@ -54,10 +56,11 @@ impl Requests<'_> {
                 }
                 Err(error) => return error.to_string(),
             };
+            let counted = Counted::by(gauge!("bulla_peer_requests"));
             if self.instance.is_some_and(|instance| !instance.may_send(&frame.body)) {
                 let why = "the message names another data directory than the certificate of its sender";
                 // Nobody is left to tell when the connection ends first.
-                self.answers.send(Frame::error(self.lane, frame.request_id, why.to_owned())).await.ok();
+                self.answers.send((Frame::error(self.lane, frame.request_id, why.to_owned()), counted)).await.ok();
                 continue;
             }
             // With room for one handler, this is what keeps the order of arrival.
@@ -72,7 +75,7 @@ impl Requests<'_> {
             handlers.spawn(async move {
                 let answer = answer_frame(lane, frame.request_id, handling.await);
                 // Nobody is left to answer when the connection ends first.
-                answers.send(answer).await.ok();
+                answers.send((answer, counted)).await.ok();
                 drop(room);
             });
         }
@@ -87,10 +90,10 @@ fn answer_frame(lane: Lane, request_id: u64, answer: Bytes) -> Frame {
     Frame { kind: Kind::Response, lane, request_id, body: answer }
 }
 
-async fn send_answers(mut writer: impl AsyncWrite + Unpin, mut ready: mpsc::Receiver<Frame>) -> String {
+async fn send_answers(mut writer: impl AsyncWrite + Unpin, mut ready: mpsc::Receiver<(Frame, Counted)>) -> String {
     while let Some(mut answer) = ready.recv().await {
         loop {
-            if let Err(error) = write_frame(&mut writer, &answer).await {
+            if let Err(error) = write_frame(&mut writer, &answer.0).await {
                 return error.to_string();
             }
             answer = match ready.try_recv() {

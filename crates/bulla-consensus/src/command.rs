@@ -7,8 +7,7 @@
 //! servers    version | head: height, name and public key of each
 //! ```
 //!
-//! The requests stand at the end, in the frozen layout of the ledger, so that they are never
-//! encoded again on their way from the door to the log and from the log to the table.
+//! The requests stand at the end, in the frozen layout of the ledger. From here to the logs of all servers they are only copied.
 
 use bincode::{Decode, Encode};
 use bulla_ledger::{Payload, Transfer};

@@ -11,7 +11,7 @@ use crate::response::Response;
 use crate::transport::NodeId;
 
 openraft::declare_raft_types!(
-    /// Standard Raft (one leader a term), with commands that are bytes laid out once at the door.
+    /// Standard Raft (one leader a term), with commands that are bytes, laid out by the leader.
     pub TypeConfig:
         D = Command,
         R = Response,

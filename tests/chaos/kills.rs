@@ -175,8 +175,8 @@ const REBUILDING: [(&str, u32); 7] = [
     ("blocks", 1),
 ];
 
-/// The log is written again, and then the free pages of the database, in more commits than the block of the notice takes.
-const ERASING: [(&str, u32); 3] = [("raft/#.segment.partial", 1), ("raft", 1), ("ledger.redb", 9)];
+/// The log is written again, and then the free pages of the database: the third commit of a shred makes those durable.
+const ERASING: [(&str, u32); 3] = [("raft/#.segment.partial", 1), ("raft", 1), ("ledger.redb", 5)];
 
 /// As many blocks as are stored in five minutes.
 const NUMBERS: u64 = 3_000;

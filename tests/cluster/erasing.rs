@@ -1,5 +1,7 @@
 //! An erased payload leaves every file of every server: Raft logs, ledgers, and whatever else stands there.
 
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use bulla_ledger::{Payload, RecordId, Transfer};
@@ -175,4 +177,35 @@ async fn a_restart_between_notice_and_shred_forgets_nothing() {
     shredded(cluster.node(1)).await;
     assert!(!holds_secret(&cluster.data_dir(1)));
     until("nothing is left to destroy", async || cluster.node(1).erasure_status().is_none().then_some(())).await;
+}
+
+/// Free pages are told from the others by a check of all of those, so none is overwritten in a file that is damaged.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_finds_its_ledger_damaged_when_it_shreds_is_rebuilt_without_the_payload() {
+    let cluster = EmbeddedCluster::start(3, |options| {
+        soon(options);
+        options.scrub.bytes_per_s_max = 0;
+    })
+    .await;
+    let (leader, damaged) = (cluster.leader().await, cluster.follower().await);
+    furnish(cluster.node(leader), 2, 1).await;
+    // So long that its pages hold nothing else, and are never written again.
+    let other = Payload { salt: [1; 32], bytes: format!(r#"{{"note":"{}"}}"#, "rots".repeat(3_000)).into() };
+    let transfer = Transfer::amend(record_id(9, 3), asset(1), other.commit());
+    cluster.node(leader).submit(Item { transfer, payload: Some(other) }).await.unwrap();
+    let recorded = cluster.node(leader).submit(secret()).await.unwrap();
+    cluster.sealed_everywhere(height_of(&recorded)).await;
+    let path = cluster.data_dir(damaged).join("ledger.redb");
+    let (bytes, file) = (fs::read(&path).unwrap(), File::options().write(true).open(&path).unwrap());
+    for (at, _) in (0..).zip(bytes.windows(8)).filter(|(_, eight)| eight == b"\":\"rotsr") {
+        file.write_all_at(b"!", at + 4).unwrap();
+    }
+
+    cluster.node(leader).submit(erase()).await.unwrap();
+    let aside = cluster.data_dir(damaged).join("set-aside");
+    until("its ledger is set aside", async || aside.exists().then_some(())).await;
+    until("it has no file with the payload", async || (!holds_secret(&cluster.data_dir(damaged))).then_some(())).await;
+    let later = cluster.node(leader).submit(plain(Transfer::enroll(record_id(0, 3), party(3)))).await.unwrap();
+    cluster.sealed_everywhere(height_of(&later)).await;
+    check_proofs(cluster.node(damaged));
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bulla_storage::StorageError;
+use bulla_storage::{QuarantineReason, StorageError};
 use tokio::time::sleep;
 
 use crate::engine::Engine;
@@ -29,6 +29,8 @@ pub struct ErasureStatus {
 enum StillThere {
     #[error(transparent)]
     Storage(#[from] StorageError),
+    #[error("the ledger is damaged: {0}")]
+    Damaged(String),
     #[error("raft keeps its entries: {0}")]
     Raft(String),
     #[error("somebody reads the rows of before")]
@@ -74,7 +76,7 @@ pub(crate) async fn destroy_erased(engine: Arc<Engine>) {
                                 told.problem = problem;
                             }
                         });
-                        sleep(AGAIN).await;
+                        sleep(engine.make_way(error)).await;
                     }
                     // What has become due meanwhile has a time of its own.
                     engine.erasing.send_replace(None);
@@ -93,6 +95,16 @@ pub(crate) async fn destroy_erased(engine: Arc<Engine>) {
 }
 
 impl Engine {
+    /// Does what can be done about what is in the way, and says how long to wait then.
+    fn make_way(&self, error: StillThere) -> Duration {
+        let StillThere::Damaged(what) = error else { return AGAIN };
+        if self.peers().next().is_some() {
+            self.quarantine(QuarantineReason::Damaged { what });
+        }
+        // A scrub may mend it, and every try has that one go through a table from its beginning.
+        AGAIN.max(Duration::from_millis(self.settings.erase_ms_max / 2))
+    }
+
     /// Says since when something waits to be destroyed, if nothing did before.
     fn tell_of_erasure(&self, due: u64) {
         let closed = self.store.ledger().table(due).ok().flatten().and_then(|table| table.header);
@@ -122,7 +134,10 @@ async fn shred(engine: &Arc<Engine>) -> Result<(), StillThere> {
         if writes_again {
             store.raft_log().write_again()?;
         }
-        store.ledger().shred(due)
+        store.ledger().shred(due).map_err(|error| match error {
+            StorageError::Corrupt { .. } => StillThere::Damaged(store.without_path(&error.to_string())),
+            other => other.into(),
+        })
     });
     match shredded.await.map_err(|stopped| StillThere::Raft(stopped.to_string()))?? {
         true => {

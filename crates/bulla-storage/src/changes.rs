@@ -22,8 +22,8 @@ impl Transaction {
         let mut transaction = database.begin_write().map_err(StorageError::database(path))?;
         transaction.set_durability(Durability::Immediate).map_err(StorageError::database(path))?;
         // It implies two-phase commit: else redb would take the commit before this one if a page of it were damaged. What it
-        // writes down for a repair is never read, for every opening goes through the whole file; but without it the file grows
-        // with every shred.
+        // writes down for a repair is never read, for every opening goes through the whole file; but with it a reader
+        // keeps the pages of redb's own lists too, which a shred counts on.
         transaction.set_quick_repair(true);
         Ok(Self { transaction, path: path.to_owned() })
     }

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use bulla_ledger::{Prior, Source};
-use redb::Database;
 
 use crate::answer::Batch;
-use crate::changes::Changes;
+use crate::changes::{Changes, Transaction};
 use crate::error::StorageError;
+use crate::free_pages::FreePages;
 use crate::ledger::Ledger;
 use crate::rows::Rows;
-use crate::shred::{DatabaseOf, destroy, overwrite_free_pages};
+use crate::shred::destroy;
 use crate::table::RecordTable;
 use crate::tables::Of;
 
@@ -31,19 +31,10 @@ impl Ledger {
     /// Nobody may be pulling blocks.
     ///
     /// # Errors
-    /// When the disk is full or fails. What is not done is done again by the next call, also after a restart.
+    /// When the disk is full or fails, or a page with rows is damaged. What is not done is done again by the next call, also after a restart.
     pub fn shred(&self, due: u64) -> Result<bool, StorageError> {
         let path = self.path();
-        let without = {
-            let database = self.writer();
-            Changes::commit(&database, &path, remove_erased)?;
-            self.take_snapshot(&database)?
-        };
-        self.readers.take_back();
-        if self.readers.have_older(&without) {
-            return Ok(false);
-        }
-        drop(without);
+        let Some(free_pages) = self.free_erased()? else { return Ok(false) };
         for path in self.directory.incoming().list()? {
             // Payloads come along with blocks, and stay here when the blocks do not arrive.
             if path.extension().is_some_and(|extension| extension == "side") {
@@ -53,7 +44,12 @@ impl Ledger {
         for path in self.directory.databases_set_aside()? {
             destroy(&path)?;
         }
-        overwrite_free_pages(self, &path)?;
+        free_pages.overwrite(&path, || {
+            let database = self.writer();
+            Transaction::begin(&database, &path)?.commit()?;
+            // Older rows would keep what each of these commits leaves behind from being used again.
+            self.take_snapshot(&database).map(drop)
+        })?;
         let database = self.writer();
         Changes::commit(&database, &path, |changes| match read_due(&*changes)? == Some(due) {
             true => changes.remove(Of::Meta, SHRED_DUE),
@@ -61,6 +57,15 @@ impl Ledger {
         })?;
         self.take_snapshot(&database)?;
         Ok(true)
+    }
+
+    /// Removes the rows of erased payloads; `None` while their pages cannot be overwritten.
+    fn free_erased(&self) -> Result<Option<FreePages>, StorageError> {
+        let (database, path) = (self.writer(), self.path());
+        Changes::commit(&database, &path, remove_erased)?;
+        let without = self.take_snapshot(&database)?;
+        self.readers.take_back();
+        if self.readers.have_older(&without) { Ok(None) } else { FreePages::of(&database, &path) }
     }
 
     /// Takes the payloads out of a batch that nothing compares any more: of records whose payloads were erased, and of requests
@@ -80,12 +85,6 @@ impl Ledger {
             }
         }
         Ok(())
-    }
-}
-
-impl DatabaseOf for Ledger {
-    fn with(&self, change: &mut dyn FnMut(&Database) -> Result<(), StorageError>) -> Result<(), StorageError> {
-        change(&self.writer())
     }
 }
 

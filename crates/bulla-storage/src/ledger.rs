@@ -9,6 +9,7 @@ use redb::Database;
 use crate::adoption::Rehearsed;
 use crate::catch_up::discard;
 use crate::chain::{Chain, Charter};
+use crate::database::OpenDatabase;
 use crate::directory::{Directory, height_of, move_all_into};
 use crate::disk::DiskPath;
 use crate::error::StorageError;
@@ -49,7 +50,7 @@ pub struct Ledger {
     /// Blocks that are as good as adopted, until anybody else writes. Taken after `writer`, and dropped before it.
     rehearsed: Mutex<Option<Rehearsed>>,
     /// Held while a block is being stored or adopted. Taken before `state`.
-    writer: Mutex<Database>,
+    writer: Mutex<OpenDatabase>,
     state: RwLock<State>,
     /// Taken before `state`, also by whoever changes the open table: one that closes is not to change any more.
     states: RwLock<States>,
@@ -78,7 +79,7 @@ impl Ledger {
     pub(crate) fn load(
         directory: Directory,
         founding: Charter,
-        database: Database,
+        database: OpenDatabase,
         blocks: Blocks,
     ) -> Result<Self, StorageError> {
         let stored = stored_blocks(&directory, &database)?;
@@ -93,7 +94,7 @@ impl Ledger {
     pub(crate) fn load_as_it_is(
         directory: Directory,
         founding: Charter,
-        database: Database,
+        database: OpenDatabase,
         blocks: Blocks,
     ) -> Result<Self, StorageError> {
         miss_none(&directory, &blocks, stored_blocks(&directory, &database)?, block_files(&directory)?)?;
@@ -103,7 +104,7 @@ impl Ledger {
     fn load_whole(
         directory: Directory,
         founding: Charter,
-        database: Database,
+        database: OpenDatabase,
         blocks: Blocks,
     ) -> Result<Self, StorageError> {
         let (state, states, charter) = State::load(&directory.ledger(), &database, &founding, &blocks, None)?;
@@ -167,7 +168,10 @@ impl Ledger {
     }
 
     /// Goes on with another database, which `make` puts in the place of the one before.
-    pub(crate) fn replace(&self, make: impl FnOnce() -> Result<Database, StorageError>) -> Result<(), StorageError> {
+    pub(crate) fn replace(
+        &self,
+        make: impl FnOnce() -> Result<OpenDatabase, StorageError>,
+    ) -> Result<(), StorageError> {
         let mut database = self.writer();
         self.blocks.close_all();
         let fresh = make()?;
@@ -231,14 +235,14 @@ impl Ledger {
     }
 
     /// The one place to write to. What was rehearsed is taken back: it would not fit any more.
-    pub(crate) fn writer(&self) -> MutexGuard<'_, Database> {
+    pub(crate) fn writer(&self) -> MutexGuard<'_, OpenDatabase> {
         let (database, rehearsed) = self.writer_after_rehearsal();
         rehearsed.into_iter().for_each(|rehearsed| self.take_back(rehearsed));
         database
     }
 
     /// The same for who has a use for what was rehearsed.
-    pub(crate) fn writer_after_rehearsal(&self) -> (MutexGuard<'_, Database>, Option<Rehearsed>) {
+    pub(crate) fn writer_after_rehearsal(&self) -> (MutexGuard<'_, OpenDatabase>, Option<Rehearsed>) {
         let database = self.writer.lock().expect(NO_PANIC);
         let rehearsed = self.rehearsed().take();
         (database, rehearsed)

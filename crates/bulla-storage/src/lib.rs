@@ -24,6 +24,7 @@ mod changed_rows;
 mod changes;
 mod contain;
 mod contents;
+mod database;
 mod directory;
 pub mod disk;
 mod epochs;
@@ -36,6 +37,7 @@ mod first_release;
 #[cfg(test)]
 mod flipped;
 mod fold;
+mod free_pages;
 mod gap;
 mod guard;
 mod guard_corrections;

@@ -11,7 +11,8 @@ use redb::{
 };
 
 use crate::contain::contain;
-use crate::disk::{Access, DiskFile, DiskPath};
+use crate::database::{OpenDatabase, PAGE};
+use crate::disk::{Access, DiskPath};
 use crate::error::StorageError;
 use crate::newer_commit::{flags_for_newer_commit, header_as_closed};
 
@@ -50,7 +51,7 @@ fn open_as_closed(path: &DiskPath) -> Result<ReadOnlyDatabase, StorageError> {
 
 /// Opens the database at `path` as a node does, whole, but without a change to its file. One that was not closed is
 /// repaired in memory, which redb's own read-only opening refuses to do.
-pub(crate) fn open_over(path: &DiskPath) -> Result<Database, StorageError> {
+pub(crate) fn open_over(path: &DiskPath) -> Result<OpenDatabase, StorageError> {
     let file = path.open(Access::Read)?;
     let newer_commit = flags_for_newer_commit(&file)?;
     let overlay = Overlay::over(file).map_err(StorageError::io("read", path))?;
@@ -60,17 +61,13 @@ pub(crate) fn open_over(path: &DiskPath) -> Result<Database, StorageError> {
     if let Some((at, flags)) = newer_commit {
         overlay.write(at, &[flags]).map_err(StorageError::io("read", path))?;
     }
-    contain(path, || {
-        let mut builder = Builder::new();
-        builder.set_check_integrity_on_open(true);
-        builder.create_with_backend(overlay).map_err(StorageError::database(path))
-    })
+    OpenDatabase::whole(overlay, path, OVER_CACHE_BYTES)
 }
 
 /// Pages of a file, and in front of them those that were written since it was opened.
 #[derive(Debug)]
-struct Overlay {
-    file: DiskFile,
+pub(crate) struct Overlay {
+    file: Box<dyn StorageBackend>,
     changed: Mutex<Changed>,
 }
 
@@ -84,8 +81,8 @@ struct Changed {
 }
 
 impl Overlay {
-    fn over(file: DiskFile) -> io::Result<Overlay> {
-        let bytes = file.len()?;
+    pub(crate) fn over(file: impl StorageBackend) -> io::Result<Overlay> {
+        let (bytes, file) = (file.len()?, Box::new(file));
         Ok(Overlay { file, changed: Mutex::new(Changed { bytes, file_bytes: bytes, pages: BTreeMap::new() }) })
     }
 
@@ -95,7 +92,7 @@ impl Overlay {
 }
 
 impl Changed {
-    fn read(&self, file: &DiskFile, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, file: &dyn StorageBackend, offset: u64, out: &mut [u8]) -> io::Result<()> {
         if offset + out.len() as u64 > self.bytes {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
@@ -112,7 +109,7 @@ impl Changed {
         Ok(())
     }
 
-    fn write(&mut self, file: &DiskFile, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&mut self, file: &dyn StorageBackend, offset: u64, data: &[u8]) -> io::Result<()> {
         let mut written = 0;
         while written < data.len() {
             let at = offset + written as u64;
@@ -148,7 +145,7 @@ impl StorageBackend for Overlay {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.changed().read(&self.file, offset, out)
+        self.changed().read(&*self.file, offset, out)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
@@ -161,7 +158,7 @@ impl StorageBackend for Overlay {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.changed().write(&self.file, offset, data)
+        self.changed().write(&*self.file, offset, data)
     }
 
     // Nobody else can see what is written here, so there is nobody to lock out.
@@ -183,11 +180,12 @@ impl StorageBackend for Overlay {
     }
 }
 
-const PAGE: usize = 4_096;
 /// How often a first page is read that is being written.
 const TRIES: u32 = 10;
 /// Enough for the upper pages of every tree.
-const BESIDE_CACHE_BYTES: usize = 8 << 20;
+pub(crate) const BESIDE_CACHE_BYTES: usize = 8 << 20;
+/// What redb takes unless it is told.
+const OVER_CACHE_BYTES: usize = 1 << 30;
 
 #[cfg(test)]
 mod tests {

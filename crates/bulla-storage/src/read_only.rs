@@ -111,7 +111,7 @@ fn load(directory: Directory, identity: &Identity) -> Result<Ledger, StorageErro
     }
     let database = open_over(&path)?;
     bring_up(&database, &path)?;
-    check_stamp(&Snapshot::take(&database, &path)?, identity)?;
+    check_stamp(&Snapshot::take(&*database, &path)?, identity)?;
     let blocks = Blocks::new(directory.clone(), identity.genesis.ledger_id, StoreOptions::default().open_blocks_max);
     let charter = Charter::load(&directory, identity)?;
     Ledger::load_as_it_is(directory, charter, database, blocks)
@@ -122,7 +122,7 @@ fn open_raft_log(directory: &Directory, identity: &Identity) -> Result<Option<Ra
     match (segments.all()?.is_empty(), first.exists()) {
         (false, _) => RaftLog::look_at(segments).map(Some),
         (true, true) => {
-            let ops = first_log::read(&open_over(&first)?, &first, &segments.stamp)?;
+            let ops = first_log::read(&*open_over(&first)?, &first, &segments.stamp)?;
             RaftLog::in_memory(segments, &ops).map(Some)
         }
         (true, false) => Ok(None),

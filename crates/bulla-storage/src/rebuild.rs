@@ -12,11 +12,11 @@ use std::sync::Mutex;
 
 use bulla_ledger::Record;
 use bulla_sealing::{Checkpoint, Frontier};
-use redb::Database;
 
 use crate::agreed::{AgreedTree, TooFew};
 use crate::block_file::Block;
 use crate::chain::Charter;
+use crate::database::OpenDatabase;
 use crate::directory::{Directory, height_of, make_dir, move_all_into, move_into};
 use crate::disk::DiskPath;
 use crate::error::StorageError;
@@ -356,12 +356,12 @@ fn open_half_built(
     directory: &Directory,
     identity: &Identity,
     options: &StoreOptions,
-) -> Result<Database, StorageError> {
+) -> Result<OpenDatabase, StorageError> {
     let path = directory.ledger();
     let opened = match path.exists() {
         true => open(&path, options.ledger_cache_bytes).and_then(|database| {
             bring_up(&database, &path)?;
-            let height = read_durable(&Snapshot::take(&database, &path)?)?.height;
+            let height = read_durable(&Snapshot::take(&*database, &path)?)?.height;
             Ok((database, height.map_or(0, |height| height + 1)))
         }),
         false => Err(StorageError::unknown("ledger")),

@@ -9,7 +9,7 @@ use crate::annex::Annex;
 use crate::catch_up::discard;
 use crate::chain::Charter;
 use crate::changes::Changes;
-use crate::contain::contain;
+use crate::database::OpenDatabase;
 use crate::directory::{Directory, is_partial, make_dir, partial, publish, write_private};
 use crate::disk::{Access, DiskPath, Lock};
 use crate::error::StorageError;
@@ -241,7 +241,11 @@ fn remove_partials(directory: &Directory) -> Result<(), StorageError> {
 }
 
 /// Opens the ledger, or makes it. It is made before the log, so a log without a ledger has lost it.
-fn open_ledger(directory: &Directory, identity: &Identity, options: &StoreOptions) -> Result<Database, StorageError> {
+fn open_ledger(
+    directory: &Directory,
+    identity: &Identity,
+    options: &StoreOptions,
+) -> Result<OpenDatabase, StorageError> {
     let ledger = directory.ledger();
     let missing = |path: &Path| StorageError::corrupt(path.display().to_string(), "the file is missing");
     if !ledger.exists() {
@@ -252,7 +256,7 @@ fn open_ledger(directory: &Directory, identity: &Identity, options: &StoreOption
     }
     let database = open(&ledger, options.ledger_cache_bytes)?;
     bring_up(&database, &ledger)?;
-    let rows = Snapshot::take(&database, &ledger)?;
+    let rows = Snapshot::take(&*database, &ledger)?;
     check_stamp(&rows, identity)?;
     // The log and the guard are as old as the directory: a new one would forget a vote, or a signature.
     if read_durable(&rows)?.height.is_some() {
@@ -280,7 +284,7 @@ pub(crate) fn open_log(
     let (segments, first) = (segments(directory, identity.stamp()), directory.first_raft_log());
     if segments.all()?.is_empty() {
         let ops = match first.exists() {
-            true => first_log::read(&open(&first, options.log_cache_bytes)?, &first, &segments.stamp)?,
+            true => first_log::read(&*open(&first, options.log_cache_bytes)?, &first, &segments.stamp)?,
             false => Vec::new(),
         };
         RaftLog::create(&segments, ops)?;
@@ -347,18 +351,13 @@ fn create(
 
 /// Opens a database that is whole, to the last page that its rows reach: no row is missing, and none is of an older
 /// commit. Reads the whole file.
-pub(crate) fn open(path: &DiskPath, cache_bytes: usize) -> Result<Database, StorageError> {
+pub(crate) fn open(path: &DiskPath, cache_bytes: usize) -> Result<OpenDatabase, StorageError> {
     let file = path.open_settled(Access::Write)?;
     if file.bytes()? == 0 {
         return Err(StorageError::corrupt(path.display().to_string(), "the file is empty"));
     }
     prefer_newer_commit(&file)?;
-    contain(path, || {
-        let mut builder = Builder::new();
-        // Without it, a bit that flipped in a branch of a tree hides the rows below it.
-        builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
-        builder.create_with_backend(file).map_err(StorageError::database(path))
-    })
+    OpenDatabase::whole(file, path, cache_bytes)
 }
 
 pub(crate) const FORMAT: &[u8] = b"format";

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use bulla_ledger::{Asset, AssetId, PartyId, Record, RecordId, Transfer};
 use bulla_sealing::{Frontier, Hash, HashSource, Header, subtree_root, table_id};
-use redb::Database;
 
 use crate::block_file::{Block, BlockFile};
 use crate::changes::Changes;
+use crate::database::OpenDatabase;
 use crate::directory::Directory;
 use crate::disk::Lock;
 use crate::error::StorageError;
@@ -147,7 +147,7 @@ pub fn forget_seals(dir: &Path, from: u64) -> Result<Tampered, StorageError> {
 /// The databases and blocks of a server that does not run.
 struct Stopped {
     directory: Directory,
-    database: Database,
+    database: OpenDatabase,
     rows: Snapshot,
     blocks: Blocks,
     // Last, so that the directory is free only when the database is closed.
@@ -161,7 +161,7 @@ impl Stopped {
         let identity = crate::identity::load(dir)?;
         let database = open(&directory.ledger(), CACHE_BYTES)?;
         let blocks = Blocks::new(directory.clone(), identity.genesis.ledger_id, OPEN_BLOCKS_MAX);
-        let rows = Snapshot::take(&database, &directory.ledger())?.redone(&blocks)?;
+        let rows = Snapshot::take(&*database, &directory.ledger())?.redone(&blocks)?;
         Ok(Self { directory, database, rows, blocks, _lock: lock })
     }
 

@@ -369,3 +369,20 @@ fn entries_that_were_purged_or_cut_off_are_nowhere_in_the_log_after_it_is_shredd
     assert_eq!(kept.iter().map(|(index, _)| *index).collect::<Vec<_>>(), (30..40).collect::<Vec<_>>());
     assert!(kept.iter().all(|(index, bytes)| *bytes == format!("{index}: kept").into_bytes()));
 }
+
+/// Seed 8100000231 of the simulation: the file was filled until it grew, and was twice as long after each time.
+#[test]
+fn the_ledger_is_no_longer_for_being_shredded_however_often() {
+    let node = Node::new(1);
+    let length = || fs::metadata(node.file("ledger.redb")).unwrap().len();
+    for round in 1..=12 {
+        let (enrolment, time_us) = (record_id(round), u64::from(round) * 1_000);
+        node.apply(time_us, vec![with_payload(Transfer::enroll(enrolment, party_id(round)), SECRET, SALT)]);
+        node.close_and_store(time_us + 1);
+        node.apply(time_us + 2, vec![plain(Transfer::erase(record_id(100 + round), enrolment))]);
+        node.close_and_store(time_us + 3);
+        shred(&node);
+        assert_eq!(files_with_secret(node.home.path()), (0, 0));
+        assert!(length() < 2 << 20, "{} bytes after {round} times", length());
+    }
+}

@@ -14,6 +14,9 @@ use super::Looked;
 use crate::clients::{SAID, Told};
 use crate::server::Server;
 
+/// No run records nearly as much: destroying must not make files grow.
+const FILE_BYTES_MAX: usize = 32 << 20;
+
 #[derive(Default)]
 pub struct Erased {
     /// What each server tells since it was started.
@@ -73,9 +76,12 @@ pub fn at_the_end(server: &Server, told: &Told) -> Looked {
 fn check(server: &Server, must_be_gone: impl Fn(&RecordId) -> bool) -> Looked {
     let mut said = 0;
     for (path, bytes) in server.disk.contents().files() {
+        let (node_id, path) = (server.node_id(), path.display());
+        if bytes.len() > FILE_BYTES_MAX {
+            return Err(format!("erased: {path} of node {node_id} has grown to {} bytes", bytes.len()));
+        }
         for record_id in said_in(bytes) {
             if must_be_gone(&record_id) {
-                let (node_id, path) = (server.node_id(), path.display());
                 return Err(format!("erased: what was said with {record_id:?} stands in {path} of node {node_id}"));
             }
             said += 1;

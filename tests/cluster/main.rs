@@ -14,6 +14,7 @@ mod measured;
 mod processes;
 mod quarantined;
 mod quarantined_process;
+mod repeating;
 mod scrubbing;
 mod servers;
 mod servers_process;

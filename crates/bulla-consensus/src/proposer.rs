@@ -35,6 +35,10 @@ const DISK_HANGS: Duration = Duration::from_secs(10);
 const LONG_ENTRY_BYTES: usize = 96 << 10;
 const LONG_FOR_ONE: u32 = 3;
 
+/// Requests that are repeated or refused again add nothing to a table, and stay in the log until a block covers them. After so
+/// many bytes of them, counted as in a table, it is closed, also if it is empty.
+const IN_VAIN_BYTES_MAX: u64 = 64 << 20;
+
 pub(crate) struct Proposer {
     engine: Arc<Engine>,
     in_flight: Arc<Semaphore>,
@@ -42,6 +46,8 @@ pub(crate) struct Proposer {
     ticket: Arc<()>,
     /// The open table as it will be once everything under way is applied.
     expected: ExpectedTable,
+    /// What was proposed here since the last Close from here, whatever became of it.
+    proposed_bytes: u64,
     /// Set when something was not applied as it was counted on.
     surprised: Arc<AtomicBool>,
 }
@@ -67,7 +73,7 @@ impl Proposer {
     pub(crate) fn new(engine: Arc<Engine>) -> Proposer {
         let in_flight = Arc::new(Semaphore::new(engine.settings.in_flight_entries_max * LONG_FOR_ONE as usize));
         let expected = ExpectedTable::of(&engine);
-        Proposer { engine, in_flight, ticket: Arc::new(()), expected, surprised: Arc::default() }
+        Proposer { engine, in_flight, ticket: Arc::new(()), expected, proposed_bytes: 0, surprised: Arc::default() }
     }
 
     /// Proposes what comes through `queue`, until the node stops.
@@ -168,6 +174,7 @@ impl Proposer {
         let now_us = self.now_us();
         self.expected.leaves += leaves;
         self.expected.bytes += bytes;
+        self.proposed_bytes += bytes;
         self.expected.since.get_or_insert_with(|| Since::now(now_us));
         let command = command::requests(now_us, batches());
         let (ticket, surprised) = (self.ticket.clone(), self.surprised.clone());
@@ -194,7 +201,9 @@ impl Proposer {
         let now_us = self.now_us();
         let age_max = Duration::from_millis(self.engine.settings.table_age_ms_max);
         let is_wanted = self.engine.wanted_block.load(Ordering::Relaxed) == self.expected.height;
-        if is_wanted || self.has_enough() || self.expected.since.is_some_and(|since| since.age(now_us) >= age_max) {
+        let is_old = self.expected.since.is_some_and(|since| since.age(now_us) >= age_max);
+        let in_vain = self.proposed_bytes.saturating_sub(self.expected.bytes);
+        if is_wanted || is_old || self.has_enough() || in_vain >= IN_VAIN_BYTES_MAX {
             self.close().await;
         }
     }
@@ -210,6 +219,7 @@ impl Proposer {
         let now_us = self.now_us();
         let command = command::close(self.expected.height, now_us);
         self.expected = ExpectedTable { height: self.expected.height + 1, leaves: 0, bytes: 0, since: None };
+        self.proposed_bytes = 0;
         let (ticket, surprised) = (self.ticket.clone(), self.surprised.clone());
         let decided = self.send(command).await;
         tokio::spawn(async move {

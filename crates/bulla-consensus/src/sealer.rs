@@ -222,13 +222,13 @@ fn sign(
     is_guarded: bool,
 ) -> Result<Attestation, NotSigned> {
     let not_now = |error: &dyn std::error::Error| NotSigned::NotNow(error.to_string());
-    let checkpoint = store.ledger().checkpoint_from_disk(height).map_err(|error| not_now(&error))?;
     let now_us = clock();
     let ahead_s = closed_us.saturating_sub(now_us) / 1_000_000;
     if ahead_s > ahead_s_max {
         let why = format!("the table was closed {ahead_s} s ahead of this server's clock; set the clocks right");
         return Err(NotSigned::NotNow(why));
     }
+    let checkpoint = store.ledger().checkpoint_from_disk(height).map_err(|error| not_now(&error))?;
     if is_guarded {
         store.guard().record(height, checkpoint.size, checkpoint.root).map_err(|error| match error {
             GuardError::Storage(error @ StorageError::Io { .. }) => NotSigned::DiskFailed(error),

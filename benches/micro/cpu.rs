@@ -1,23 +1,33 @@
 //! Processor time of this thread: what else runs on the machine does not count, though it slows memory down.
 
-use bulla_benches::{Spread, spread};
+use std::time::Duration;
+
+use criterion::{Criterion, SamplingMode};
 use rustix::time::{ClockId, clock_gettime};
 
-/// Nanoseconds of processor time for one of the `units` that a run of `act` does.
-pub fn repeat(units: usize, mut act: impl FnMut()) -> Spread {
-    spread((0..RUNS).map(|_| elapsed_ns(&mut act) / units as f64).collect())
+/// Has criterion tell the time for one of the `units` that a `run` does. That says itself how much of its time counts.
+pub fn bench(criterion: &mut Criterion, [group, name]: [&str; 2], units: usize, mut run: impl FnMut() -> Duration) {
+    // A run is long, and one unit of it too short for any clock.
+    criterion.benchmark_group(group).sampling_mode(SamplingMode::Flat).bench_function(name, |bencher| {
+        bencher.iter_custom(|runs| (0..runs).map(|_| run()).sum::<Duration>().div_f64(units as f64));
+    });
 }
 
-/// Nanoseconds of processor time that `act` takes.
-pub fn elapsed_ns(act: impl FnOnce()) -> f64 {
-    let started = now_ns();
-    act();
-    (now_ns() - started) as f64
+/// The processor time that `act` takes.
+pub fn elapsed<T>(act: impl FnOnce() -> T) -> Duration {
+    let started = now();
+    std::hint::black_box(act());
+    now() - started
 }
 
-fn now_ns() -> i64 {
-    let now = clock_gettime(ClockId::ThreadCPUTime);
-    now.tv_sec * 1_000_000_000 + now.tv_nsec
+/// Adds the processor time of `act` to a sum.
+pub fn timed<T>(sum: &mut Duration, act: impl FnOnce() -> T) -> T {
+    let started = now();
+    let done = act();
+    *sum += now() - started;
+    done
 }
 
-pub const RUNS: usize = 9;
+fn now() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().expect("no thread has taken less than no time")
+}

@@ -1,16 +1,18 @@
 //! What one core takes for what a ledger does most, against what SHA-256 alone takes.
 //!
-//! `cargo bench -p bulla-benches --bench micro`
+//! `cargo bench -p bulla-benches --bench micro`; behind `--` a part of the names that are wanted, and the options of criterion.
 
 mod cpu;
 mod recording;
 mod states;
 mod stored;
 
-use bulla_benches::Spread;
-use bulla_sealing::{Frontier, leaf_hash};
+use std::time::Duration;
 
-use self::cpu::repeat;
+use bulla_sealing::{Frontier, leaf_hash};
+use criterion::Criterion;
+
+use self::cpu::{bench, elapsed};
 
 const LEAVES: usize = 65_536;
 
@@ -19,29 +21,28 @@ const LEAVES: usize = 65_536;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() {
-    let (leaf_ns, append_ns) = tree();
-    println!("leaf hash, 176 bytes:         {leaf_ns} ns");
-    println!("tree append:                  {append_ns} ns");
-    let tree_ns = leaf_ns.median + append_ns.median;
-    println!("the tree alone:               {:.2} M leaves/s", 1_000.0 / tree_ns);
-    states::measure(100_000);
-    states::measure(1_000_000);
-    recording::measure();
-    stored::measure(tree_ns);
+    let criterion = Criterion::default().sample_size(10).warm_up_time(Duration::from_millis(300));
+    let mut criterion = criterion.measurement_time(Duration::from_secs(3)).configure_from_args();
+    tree(&mut criterion);
+    states::measure(&mut criterion, 100_000);
+    states::measure(&mut criterion, 1_000_000);
+    recording::measure(&mut criterion);
+    stored::measure(&mut criterion);
+    criterion.final_summary();
 }
 
-/// Nanoseconds for a leaf hash, and for appending it.
-fn tree() -> (Spread, Spread) {
+/// A leaf hash, and appending it.
+fn tree(criterion: &mut Criterion) {
     let leaves: Vec<[u8; 176]> = (0..LEAVES).map(|number| [number as u8; 176]).collect();
-    let mut hashes = Vec::with_capacity(LEAVES);
-    let leaf_ns = repeat(LEAVES, || {
+    let mut hashes: Vec<_> = leaves.iter().map(|leaf| leaf_hash(leaf)).collect();
+    bench(criterion, ["tree", "leaf hash of 176 bytes"], LEAVES, || {
         hashes.clear();
-        hashes.extend(leaves.iter().map(|leaf| leaf_hash(leaf)));
+        elapsed(|| hashes.extend(leaves.iter().map(|leaf| leaf_hash(leaf))))
     });
-    let append_ns = repeat(LEAVES, || {
+    bench(criterion, ["tree", "append"], LEAVES, || {
         let mut log = Frontier::new();
-        log.extend(&hashes);
+        let time = elapsed(|| log.extend(&hashes));
         assert_eq!(log.size(), LEAVES as u64);
+        time
     });
-    (leaf_ns, append_ns)
 }

@@ -1,39 +1,43 @@
 //! The state map: a block of 65,535 assets that changed hands, at some number of assets.
 
-use bulla_benches::spread;
+use std::cell::LazyCell;
+
 use bulla_ledger::{AssetId, PartyId, State, UniqueState};
 use bulla_sealing::{Hash, StateMap, state_changes, state_keys};
+use criterion::Criterion;
 use uuid::Uuid;
 
-use super::cpu::{RUNS, elapsed_ns};
+use super::cpu::{bench, elapsed};
 
 const CHANGES: u64 = 65_535;
 
-pub fn measure(assets: u64) {
+pub fn measure(criterion: &mut Criterion, assets: u64) {
+    let (group, units, mut run) = (format!("state map of {assets} assets"), CHANGES as usize, 0);
+    let mut next_block = || {
+        run += 1;
+        changes(run * CHANGES..(run + 1) * CHANGES, run, assets)
+    };
+    let mut map = LazyCell::new(|| filled(assets));
+    bench(criterion, [&group, "keys and values, hashed"], units, || elapsed(&mut next_block));
+    bench(criterion, [&group, "update"], units, || {
+        let (map, block) = (&mut *map, next_block());
+        elapsed(|| map.replace(&block))
+    });
+    // As a node does it, which can still prove what was so before the block, until the next one is sealed.
+    let mut before = None;
+    bench(criterion, [&group, "update, the map before it kept"], units, || {
+        let (map, block) = (&mut *map, next_block());
+        elapsed(|| drop(before.replace(map.update(&block))))
+    });
+}
+
+fn filled(assets: u64) -> StateMap {
     let mut map = StateMap::new();
     for first in (0..assets).step_by(CHANGES as usize) {
         map.update(&changes(first..assets.min(first + CHANGES), 0, assets));
     }
-    let bytes = map.memory_bytes() as f64 / assets as f64;
-    println!("state map of {assets} assets:   {bytes:.0} bytes an asset");
-    let (mut keys, mut alone, mut kept) = (Vec::new(), Vec::new(), Vec::new());
-    for run in 0..RUNS as u64 {
-        let mut block = Vec::new();
-        let first = run * CHANGES;
-        keys.push(elapsed_ns(|| block = changes(first..first + CHANGES, run, assets)));
-        alone.push(elapsed_ns(|| map.replace(&block)));
-    }
-    // As a node does it, which can still prove what was so before the block, until the next one is sealed.
-    let mut before = None;
-    for run in 0..RUNS as u64 {
-        let first = run * CHANGES;
-        let block = changes(first..first + CHANGES, 100 + run, assets);
-        kept.push(elapsed_ns(|| drop(before.replace(map.update(&block)))));
-    }
-    for (name, runs) in [("keys and values, hashed", keys), ("update", alone), ("update, the map before it kept", kept)]
-    {
-        println!("  {name:<36}{} ns a record", spread(runs.iter().map(|ns| ns / CHANGES as f64).collect()));
-    }
+    println!("state map of {assets} assets: {:.0} bytes an asset", map.memory_bytes() as f64 / assets as f64);
+    map
 }
 
 /// Keys and values of assets far from each other.

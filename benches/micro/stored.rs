@@ -1,79 +1,82 @@
 //! A stored ledger: all of it verified on one thread from its files, and receipts made and checked.
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bulla_benches::{Workload, height_of, spread};
+use bulla_benches::{Workload, height_of};
 use bulla_client::Replay;
 use bulla_node::{Batch, BlockFiles, NoPeers, Node, NodeOptions, ReceiptAnswer, found, identity_files};
 use bulla_sealing::verify_receipt;
+use criterion::Criterion;
 use ed25519_dalek::{Signer, SigningKey};
 
-use super::cpu::{RUNS, elapsed_ns, repeat};
+use super::cpu::{bench, elapsed, timed};
 
 const TRANSFERS: u64 = 600_000;
 const ASSETS: u64 = 100_000;
-const RECEIPTS: u64 = 200;
+/// Each asset has a party, and both are made known.
+const RECORDS: usize = (TRANSFERS + 2 * ASSETS) as usize;
+const RECEIPTS: usize = 200;
 
-pub fn measure(tree_ns: f64) {
+pub fn measure(criterion: &mut Criterion) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let node = runtime.block_on(filled(directory.path()));
-    let policy = node.policy().clone();
+    let node = LazyCell::new(|| runtime.block_on(filled(directory.path())));
 
-    let files = BlockFiles::open(directory.path()).expect("block files");
-    let (mut leaves, mut read, mut replayed) = (0, Vec::new(), Vec::new());
-    for _ in 0..RUNS {
-        // A block at a time, as `bulla verify` does it.
-        let (mut replay, mut replayed_ns) = (Replay::new(&policy), 0.0);
-        let all_ns = elapsed_ns(|| {
-            for height in 0..files.blocks() {
-                let block = files.read(height, 0).expect("an undamaged block");
-                replayed_ns += elapsed_ns(|| {
-                    let leaves: Vec<&[u8]> = block.leaves().collect();
-                    replay.block(&leaves, block.records(), block.header_hash()).expect("a block that follows");
-                });
-            }
-        });
-        read.push(all_ns - replayed_ns);
-        replayed.push(replayed_ns);
-        leaves = replay.size();
+    let group = format!("a leaf verified, among {ASSETS} assets");
+    for (step, name) in ["read, checked and hashed", "rules, states and headers", "altogether"].into_iter().enumerate()
+    {
+        bench(criterion, [&group, name], RECORDS, || verified(&node, directory.path())[step]);
     }
-    let a_leaf = |runs: &[f64]| spread(runs.iter().map(|ns| ns / leaves as f64).collect());
-    let total = a_leaf(&read.iter().zip(&replayed).map(|(read, replayed)| read + replayed).collect::<Vec<_>>());
-    println!("verification of {leaves} leaves in {} blocks, {ASSETS} assets, one thread", files.blocks());
-    println!("  read, checked and hashed          {} ns a leaf", a_leaf(&read));
-    println!("  rules, states and headers         {} ns a leaf", a_leaf(&replayed));
-    println!(
-        "  altogether                        {total} ns a leaf = {:.2} M/s = {:.2} of the tree alone",
-        1_000.0 / total.median,
-        tree_ns / total.median
-    );
 
-    let ledger = node.ledger();
-    let receipt = |leaf_index| match ledger.receipt(leaf_index, false).expect("readable") {
-        ReceiptAnswer::Ready(receipt) => receipt.to_text().expect("small enough").into_bytes(),
-        other => panic!("leaf {leaf_index} has no receipt: {other:?}"),
-    };
-    let mut texts: Vec<Vec<u8>> = Vec::new();
-    let made = repeat(RECEIPTS as usize, || texts = (1..=RECEIPTS).map(|number| receipt(number * 999)).collect());
-    let checked = repeat(RECEIPTS as usize, || {
-        texts.iter().for_each(|text| drop(verify_receipt(text, &policy).expect("a receipt that verifies")));
+    let leaves = || (1..=RECEIPTS as u64).map(|number| number * 999);
+    bench(criterion, ["proofs", "inclusion proof"], RECEIPTS, || {
+        let (ledger, size) = (node.ledger(), node.ledger().size());
+        let mut proofs = leaves().map(|leaf_index| ledger.inclusion_proof(leaf_index, size).expect("readable"));
+        elapsed(|| assert!(proofs.all(|proof| proof.is_some()), "all of the log is stored"))
     });
-    let proven = repeat(RECEIPTS as usize, || {
-        let mut proofs = (1..=RECEIPTS).map(|number| ledger.inclusion_proof(number * 999, leaves).expect("readable"));
-        assert!(proofs.all(|proof| proof.is_some()), "all of the log is stored");
+    let receipts = |node: &Node| leaves().map(|leaf_index| receipt(node, leaf_index)).collect::<Vec<_>>();
+    bench(criterion, ["proofs", "receipt made, checked before it goes"], RECEIPTS, || {
+        let node = &*node;
+        elapsed(|| receipts(node))
+    });
+    bench(criterion, ["proofs", "receipt checked, its seal known"], RECEIPTS, || {
+        let (texts, policy) = (receipts(&node), node.policy());
+        elapsed(|| texts.iter().for_each(|text| drop(verify_receipt(text, &policy).expect("a receipt that verifies"))))
     });
     let key = SigningKey::from_bytes(&[7; 32]);
     let (signature, public) = (key.sign(MESSAGE), key.verifying_key());
-    let signed = repeat(RECEIPTS as usize, || {
-        (0..RECEIPTS).for_each(|_| public.verify_strict(MESSAGE, &signature).expect("it is signed"));
+    bench(criterion, ["proofs", "each signature of a new seal"], RECEIPTS, || {
+        elapsed(|| (0..RECEIPTS).for_each(|_| public.verify_strict(MESSAGE, &signature).expect("it is signed")))
     });
-    println!("inclusion proof                     {proven} ns");
-    println!("receipt checked, its seal known     {checked} ns");
-    println!("  each signature of a new seal      {signed} ns more");
-    println!("receipt made, checked before it goes{made} ns");
-    runtime.block_on(node.shutdown());
+    if let Some(node) = LazyCell::get(&node) {
+        runtime.block_on(node.shutdown());
+    }
+}
+
+/// The time for reading all blocks, for replaying them, and for both: a block at a time, as `bulla verify` does it.
+fn verified(node: &Node, directory: &std::path::Path) -> [Duration; 3] {
+    let (files, policy) = (BlockFiles::open(directory).expect("block files"), node.policy());
+    let (mut replay, mut replayed) = (Replay::new(&policy), Duration::ZERO);
+    let all = elapsed(|| {
+        for height in 0..files.blocks() {
+            let block = files.read(height, 0).expect("an undamaged block");
+            timed(&mut replayed, || {
+                let leaves: Vec<&[u8]> = block.leaves().collect();
+                replay.block(&leaves, block.records(), block.header_hash()).expect("a block that follows");
+            });
+        }
+    });
+    assert!(replay.size() > RECORDS as u64, "all records are in blocks");
+    [all - replayed, replayed, all]
+}
+
+fn receipt(node: &Node, leaf_index: u64) -> Vec<u8> {
+    match node.ledger().receipt(leaf_index, false).expect("readable") {
+        ReceiptAnswer::Ready(receipt) => receipt.to_text().expect("small enough").into_bytes(),
+        other => panic!("leaf {leaf_index} has no receipt: {other:?}"),
+    }
 }
 
 const MESSAGE: &[u8] = &[7; 200];

@@ -204,8 +204,9 @@ async fn a_server_that_finds_its_ledger_damaged_when_it_shreds_is_rebuilt_withou
     cluster.node(leader).submit(erase()).await.unwrap();
     let aside = cluster.data_dir(damaged).join("set-aside");
     until("its ledger is set aside", async || aside.exists().then_some(())).await;
-    until("it has no file with the payload", async || (!holds_secret(&cluster.data_dir(damaged))).then_some(())).await;
     let later = cluster.node(leader).submit(plain(Transfer::enroll(record_id(0, 3), party(3)))).await.unwrap();
     cluster.sealed_everywhere(height_of(&later)).await;
+    shredded(cluster.node(damaged)).await;
+    assert!(!holds_secret(&cluster.data_dir(damaged)), "neither in its new ledger nor in the one that was set aside");
     check_proofs(cluster.node(damaged));
 }

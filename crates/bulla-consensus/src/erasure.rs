@@ -35,7 +35,7 @@ enum StillThere {
     Raft(String),
     #[error("somebody reads the rows of before")]
     Read,
-    #[error("the disk has no room to overwrite what is free")]
+    #[error("the disk has no room to write the log again")]
     NoRoom,
 }
 

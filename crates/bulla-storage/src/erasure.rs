@@ -27,8 +27,8 @@ impl Ledger {
     /// Destroys what the ledger's files still have of the payloads erased up to the block `due`, which
     /// [`Ledger::shred_due`] named. Others record and read meanwhile. The Raft log is shredded apart, and before.
     ///
-    /// False when somebody still reads what was so before, as a long verification does: then it is to be tried again.
-    /// Nobody may be pulling blocks.
+    /// False when somebody still reads what was so before, as a long verification does, or shreds already: then it is to be
+    /// tried again. Nobody may be pulling blocks.
     ///
     /// # Errors
     /// When the disk is full or fails, or a page with rows is damaged. What is not done is done again by the next call, also after a restart.

@@ -86,8 +86,9 @@ impl Checked {
             }
         });
         contain(path, || match builder.create_with_backend(self) {
-            Err(DatabaseError::RepairAborted) => Ok(()),
-            opened => opened.map(drop).map_err(StorageError::database(path)),
+            Ok(_) | Err(DatabaseError::RepairAborted) => Ok(()),
+            // Nothing is written here: a page that cannot be read is as damaged as one that is wrong.
+            Err(error) => Err(StorageError::corrupt(path.display().to_string(), error.to_string())),
         })
     }
 }

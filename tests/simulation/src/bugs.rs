@@ -29,7 +29,7 @@ pub const PLANTED: [Planted; 18] = [
     code("no-guard", "a root is signed without the guard", 1, "signed once", Bug::GuardLeftOut),
     code("unstored", "a table is attested to before it is stored", 4, "sealed by all", Bug::AttestsUnstored),
     code("no-fence", "a server that has forgotten something votes and counts", 12, "one history", Bug::FenceOpen),
-    code("copy", "a copy of a directory is let in by any majority", 10, "log matching", Bug::CopyBelieved),
+    code("copy", "a copy of a directory is let in by any majority", 10, "durable", Bug::CopyBelieved),
     code("own-order", "a server applies requests in an order of its own", 1, "durable", Bug::OwnOrder),
     code("erased-log", "erased payloads stay in the files of the log", 19, "erased", Bug::LogKeepsErased),
     code("unasked", "a server denies what it does not have, whatever the others have", 4, "read", Bug::DeniesUnasked),

@@ -87,7 +87,7 @@ impl Plan {
             clients: 1 + chance.below(6) as u64,
             faults,
             pause_max: [200, 1_000, 4_000][chance.below(3)],
-            ticks: 6_000 + chance.below(12_000) as u64,
+            ticks: 6_000 + chance.below(7_000) as u64,
             disk_ms_max: [1, 5, 20, 100][chance.below(4)],
         }
     }

@@ -118,14 +118,14 @@ mod tests {
     #[test]
     fn a_run_appended_anywhere_makes_the_log_that_its_leaves_make() {
         let hashes: Vec<Hash> = (0..140_u8).map(|leaf| leaf_hash(&[leaf])).collect();
+        let mut logs = vec![Frontier::new(); hashes.len()];
+        logs.iter_mut().enumerate().for_each(|(size, log)| log.extend(&hashes[..size]));
         for first in 0..70 {
-            for end in first..hashes.len() {
-                let (mut log, mut expected) = (Frontier::new(), Frontier::new());
-                log.extend(&hashes[..first]);
-                expected.extend(&hashes[..end]);
+            for (end, expected) in logs.iter().enumerate().skip(first) {
+                let mut log = logs[first].clone();
                 let run = Run::new(first as u64, &hashes[first..end]);
                 log.append(&run);
-                assert_eq!((&log, run.size()), (&expected, (end - first) as u64), "{first}..{end}");
+                assert_eq!((&log, run.size()), (expected, (end - first) as u64), "{first}..{end}");
                 assert_eq!(run.root(), subtree_root(&hashes[first..end]), "{first}..{end}");
             }
         }

@@ -26,7 +26,7 @@ pub struct SealSection {
     pub records_max: u32,
     /// Bytes of records and payloads.
     pub bytes_max: u32,
-    /// Milliseconds since the first record came into the table. An empty table does not close.
+    /// Milliseconds since the first record came into the table. An empty table does not close by age.
     pub age_ms_max: u32,
     /// Records with which a table closes as soon as all before it are sealed, 1 to [`SealSection::RECORDS_MAX`].
     pub records_enough: u32,

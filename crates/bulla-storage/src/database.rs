@@ -3,7 +3,6 @@
 use std::io;
 use std::ops::{Deref, Range};
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use redb::{Builder, Database, StorageBackend};
@@ -21,7 +20,7 @@ pub(crate) struct OpenDatabase {
 impl OpenDatabase {
     /// Opens a database that is whole, to the last page that its rows reach. Reads all of those.
     pub(crate) fn whole(file: impl StorageBackend, path: &Path, cache_bytes: usize) -> Result<Self, StorageError> {
-        let file = WatchedFile { file: Arc::new(file), in_use: Arc::default(), has_failed: Arc::default() };
+        let file = WatchedFile { file: Arc::new(file), in_use: Arc::default() };
         contain(path, || {
             let mut builder = Builder::new();
             // Without it, a bit that flipped in a branch of a tree hides the rows below it.
@@ -46,8 +45,6 @@ pub(crate) struct WatchedFile {
     file: Arc<dyn StorageBackend>,
     /// For each page that there was when the watch began; empty while there is none.
     in_use: Arc<Mutex<Vec<bool>>>,
-    /// Whether a write has failed that the database knows nothing of. The file takes nothing more then, as after one of its own.
-    has_failed: Arc<AtomicBool>,
 }
 
 impl WatchedFile {
@@ -69,13 +66,6 @@ impl WatchedFile {
         in_use[pages].fill(true);
     }
 
-    fn unless_failed(&self) -> io::Result<&dyn StorageBackend> {
-        match self.has_failed.load(Ordering::Relaxed) {
-            true => Err(io::Error::other("the disk failed this file before")),
-            false => Ok(&*self.file),
-        }
-    }
-
     fn in_use(&self) -> MutexGuard<'_, Vec<bool>> {
         self.in_use.lock().expect("no panic while pages are noted")
     }
@@ -93,16 +83,16 @@ impl StorageBackend for WatchedFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.keep(len..u64::MAX);
-        self.unless_failed()?.set_len(len)
+        self.file.set_len(len)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.unless_failed()?.sync_data()
+        self.file.sync_data()
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.keep(offset..offset + data.len() as u64);
-        self.unless_failed()?.write(offset, data)
+        self.file.write(offset, data)
     }
 }
 
@@ -126,7 +116,7 @@ impl Watch {
         if in_use[(at / PAGE as u64) as usize] {
             return Ok(false);
         }
-        file.write(at, &[0; PAGE]).inspect_err(|_| self.0.has_failed.store(true, Ordering::Relaxed))?;
+        file.write(at, &[0; PAGE])?;
         Ok(true)
     }
 }

@@ -13,7 +13,7 @@ use redb::backends::FileBackend;
 use rustix::fs::{Advice, AtFlags, CWD, StatxFlags, fadvise, statvfs, statx};
 use rustix::io::Errno;
 
-use crate::error::StorageError;
+use crate::error::{StorageError, is_full};
 use crate::shred::blank;
 
 /// What a data directory asks of a disk. There is one, that of the operating system; tests bring others, which fail
@@ -288,32 +288,23 @@ impl DiskFile {
     }
 
     pub(crate) fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StorageError> {
-        self.change("write", |file| file.write(offset, bytes))
+        self.write(offset, bytes).map_err(StorageError::io("write", &self.path))
     }
 
     pub(crate) fn cut_to(&self, bytes: u64) -> Result<(), StorageError> {
-        self.change("truncate", |file| file.set_len(bytes))
+        self.change(|file| file.set_len(bytes)).map_err(StorageError::io("truncate", &self.path))
     }
 
     /// Makes the bytes and the length durable.
     pub(crate) fn sync(&self) -> Result<(), StorageError> {
-        let synced = self.change("fsync", |_| self.sync_data());
-        self.has_failed.fetch_or(synced.is_err(), Ordering::Relaxed);
-        synced
+        self.sync_data().map_err(StorageError::io("fsync", &self.path))
     }
 
-    fn change(
-        &self,
-        action: &'static str,
-        change: impl FnOnce(&dyn StorageBackend) -> io::Result<()>,
-    ) -> Result<(), StorageError> {
-        let changed = match self.has_failed.load(Ordering::Relaxed) {
-            true => Err(io::Error::other("the disk failed this file before")),
-            false => change(&*self.file),
-        };
-        let changed = changed.map_err(StorageError::io(action, &self.path));
-        self.has_failed.fetch_or(matches!(changed, Err(StorageError::Io { .. })), Ordering::Relaxed);
-        changed
+    fn change(&self, change: impl FnOnce(&dyn StorageBackend) -> io::Result<()>) -> io::Result<()> {
+        if self.has_failed.load(Ordering::Relaxed) {
+            return Err(io::Error::other("the disk failed this file before"));
+        }
+        change(&*self.file).inspect_err(|error| _ = self.has_failed.fetch_or(!is_full(error), Ordering::Relaxed))
     }
 }
 
@@ -332,19 +323,19 @@ impl StorageBackend for DiskFile {
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.written_to.fetch_min(self.file.len()?, Ordering::Relaxed);
         blank(self, len..self.written_to.load(Ordering::Relaxed))?;
-        self.file.set_len(len)?;
+        self.change(|file| file.set_len(len))?;
         self.written_to.fetch_min(len, Ordering::Relaxed);
         Ok(())
     }
 
     fn sync_data(&self) -> io::Result<()> {
         self.fsyncs.fetch_add(1, Ordering::Relaxed);
-        self.file.sync_data()
+        self.change(|file| file.sync_data()).inspect_err(|_| self.has_failed.store(true, Ordering::Relaxed))
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.written_to.fetch_max(offset + data.len() as u64, Ordering::Relaxed);
-        self.file.write(offset, data)
+        self.change(|file| file.write(offset, data))
     }
 }
 

@@ -168,9 +168,9 @@ impl StorageError {
     /// For `map_err`: names what was being done to which file.
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
-        move |source| match source.kind() {
-            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::DiskFull { path },
-            _ => Self::Io { action, path, source },
+        move |source| match is_full(&source) {
+            true => Self::DiskFull { path },
+            false => Self::Io { action, path, source },
         }
     }
 
@@ -190,4 +190,9 @@ impl StorageError {
             source => Self::Database { path, source: Box::new(source) },
         }
     }
+}
+
+/// Whether the disk has no room, as opposed to having failed.
+pub(crate) fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }

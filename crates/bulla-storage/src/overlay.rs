@@ -15,6 +15,7 @@ use crate::database::{OpenDatabase, PAGE};
 use crate::disk::{Access, DiskPath};
 use crate::error::StorageError;
 use crate::newer_commit::{flags_for_newer_commit, header_as_closed};
+use crate::store::StoreOptions;
 
 /// Opens a database that is in use a second time, as of its last commit, to read it from the disk: the memory of whoever
 /// uses it would hide what has become of it there. Its pages stay as they are until both answers are dropped.
@@ -61,7 +62,7 @@ pub(crate) fn open_over(path: &DiskPath) -> Result<OpenDatabase, StorageError> {
     if let Some((at, flags)) = newer_commit {
         overlay.write(at, &[flags]).map_err(StorageError::io("read", path))?;
     }
-    OpenDatabase::whole(overlay, path, OVER_CACHE_BYTES)
+    OpenDatabase::whole(overlay, path, StoreOptions::default().ledger_cache_bytes)
 }
 
 /// Pages of a file, and in front of them those that were written since it was opened.
@@ -184,8 +185,6 @@ impl StorageBackend for Overlay {
 const TRIES: u32 = 10;
 /// Enough for the upper pages of every tree.
 pub(crate) const BESIDE_CACHE_BYTES: usize = 8 << 20;
-/// What redb takes unless it is told.
-const OVER_CACHE_BYTES: usize = 1 << 30;
 
 #[cfg(test)]
 mod tests {

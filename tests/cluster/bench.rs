@@ -28,3 +28,11 @@ fn single_requests_and_every_kind_of_question_are_measured_beside_the_load() {
         assert!(measured["singles_ms"].is_object() && measured["read_ms"].is_object(), "{measured}");
     }
 }
+
+#[test]
+fn all_is_where_it_must_be_with_several_requests_in_flight_and_everybody_at_a_rate() {
+    let rates = "--rate 2000 --singles 2 --singles-rate 100 --readers 2 --read-rate 100";
+    let measured = check(&format!("--nodes 1 --callers 2 --depth 3 {rates}"));
+    assert_eq!(measured["transfers"], 600);
+    assert!(measured["singles_ms"].is_object() && measured["read_ms"].is_object(), "{measured}");
+}

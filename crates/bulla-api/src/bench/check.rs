@@ -6,6 +6,7 @@ use std::path::Path;
 use bulla_client::{AssetView, AuditError, Client, HoldingView, Named, PageQuery, Replay, SealedTiles, TILE_WIDTH};
 use bulla_node::{BlockFiles, read_ahead};
 use bulla_sealing::{Checkpoint, Policy};
+use futures::future::try_join_all;
 use tokio::time::{sleep, timeout};
 
 use super::sealing::{LOOK_AGAIN, SEALS_IN};
@@ -21,7 +22,7 @@ pub(super) async fn positions(extent: Extent, shares: &[Share], client: &Client)
     }
 }
 
-/// Verifies the block files of one server under the signatures of all, and that all have the same last one; how many there are.
+/// Verifies the block files of one server under the signatures of all, and that all have the same files; how many there are.
 pub(crate) async fn blocks(cluster: &mut Cluster) -> Result<u64, Failure> {
     let mut newest = None;
     let clients: Vec<Client> = (0..cluster.len()).map(|at| cluster.client_at(at)).collect::<Result<_, _>>()?;
@@ -29,13 +30,14 @@ pub(crate) async fn blocks(cluster: &mut Cluster) -> Result<u64, Failure> {
         newest = newest.max(client.cluster().await?.sealed_height);
     }
     let height = newest.ok_or_else(|| wrong("nothing is sealed".to_owned()))?;
-    let mut files = Vec::new();
     for client in &clients {
         wait(cluster, client, "the last seal", |view| view.sealed_height >= newest).await?;
-        files.push(client.block(height).await?.file_digest);
     }
-    if files.iter().any(|file| *file != files[0]) {
-        return Err(wrong(format!("the servers have different files of block {height}")));
+    for height in 0..=height {
+        let blocks = try_join_all(clients.iter().map(|client| client.block(height))).await?;
+        if blocks.iter().any(|block| block.file_digest != blocks[0].file_digest) {
+            return Err(wrong(format!("the servers have different files of block {height}")));
+        }
     }
     let (data, policy) = (cluster.data(0).to_owned(), cluster.policy()?);
     let signed = clients[0].checkpoint().await?.sealed.checkpoint;

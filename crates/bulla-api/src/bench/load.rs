@@ -35,19 +35,36 @@ pub(crate) struct Load {
     pub(crate) door: Door,
     /// Transfers that no caller has taken yet.
     pub(crate) left: AtomicU64,
-    pub(crate) began: Instant,
     pub(crate) ends: Instant,
 }
 
-/// How one caller sends.
-#[derive(Clone, Copy)]
+/// When the requests of one caller are due.
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct Pace {
-    /// Transfers in a request.
-    pub(crate) batch: u64,
+    pub(crate) due: Instant,
     /// Time between two requests; `None`: the next one goes when the last one was answered.
-    pub(crate) every: Option<Duration>,
-    /// Time before the first.
-    pub(crate) turn: Duration,
+    every: Option<Duration>,
+}
+
+impl Pace {
+    /// That of the caller with this `turn` among so many, who together have `rate` requests due a second, or as many as are answered.
+    pub(crate) fn of(began: Instant, turn: u64, callers: u64, rate: Option<f64>) -> Pace {
+        let time = |requests: u64| rate.map(|rate| Duration::from_secs_f64(requests as f64 / rate));
+        Pace { due: began + time(turn).unwrap_or_default(), every: time(callers) }
+    }
+
+    /// Waits until the next request is due, and up to a millisecond longer: timers are no finer.
+    pub(crate) async fn wait(&self) {
+        if self.every.is_some() {
+            sleep_until(self.due.into()).await;
+        }
+    }
+
+    /// A request has its answer `now`; says when it was due.
+    pub(crate) fn answered(&mut self, now: Instant) -> Instant {
+        let next = self.every.map_or(now, |every| self.due + every);
+        std::mem::replace(&mut self.due, next)
+    }
 }
 
 /// One request that was answered.
@@ -64,7 +81,7 @@ pub(crate) struct Answered {
 }
 
 impl Load {
-    /// Sends what the share has, from its turn among the callers on, until the time is over or no transfers are left.
+    /// Sends what the share has, `batch` transfers a request, until the time is over or no transfers are left.
     ///
     /// # Errors
     /// When a transfer has another fate than it should, or no server answers.
@@ -72,26 +89,25 @@ impl Load {
         &self,
         client: &Client,
         share: &mut Share,
-        Pace { batch, every, turn }: Pace,
+        batch: u64,
+        mut pace: Pace,
     ) -> Result<Vec<Answered>, Failure> {
-        let (mut answered, mut due) = (Vec::new(), self.began + turn);
-        while due < self.ends {
-            if every.is_some() {
-                sleep_until(due.into()).await;
-            }
+        let mut answered = Vec::new();
+        while pace.due < self.ends {
+            pace.wait().await;
             let count = self.take(batch);
             if count == 0 {
                 break;
             }
-            let (transfers, fates): (Vec<Transfer>, Vec<Fate>) = (0..count).map(|_| share.next()).unzip();
+            let (transfers, fates) = share.request(count as usize);
             let height = match &self.door {
                 Door::Http(format) => submit(client, *format, &transfers, &fates).await?,
                 Door::Embedded(node) => submit_here(node, transfers, &fates).await?,
             };
             let recorded = Instant::now();
+            let due = pace.answered(recorded);
             let transfers = fates.iter().filter(|fate| **fate == Fate::Recorded).count() as u64;
             answered.extend((transfers > 0).then_some(Answered { due, recorded, height, transfers }));
-            due = every.map_or(recorded, |every| due + every);
         }
         Ok(answered)
     }
@@ -180,5 +196,14 @@ mod tests {
         assert_eq!(check(Ok((7, false))), [Some(7), None, None]);
         assert_eq!(check(Ok((7, true))), [Some(7), Some(7), None]);
         assert_eq!(check(Err("no")), [None, None, Some(0)]);
+    }
+
+    #[test]
+    fn a_request_is_due_at_its_time_however_late_the_answer_before_it_was() {
+        let began = Instant::now();
+        let at = |ms| began + Duration::from_millis(ms);
+        let dues = |mut pace: Pace| [9_000, 9_001, 9_002].map(|ms| pace.answered(at(ms)));
+        assert_eq!(dues(Pace::of(began, 1, 2, Some(4.0))), [250, 750, 1_250].map(at));
+        assert_eq!(dues(Pace::of(began, 1, 2, None)), [0, 9_000, 9_001].map(at));
     }
 }

@@ -21,12 +21,13 @@ mod sealing;
 mod taken;
 mod work;
 
+use std::iter::repeat_n;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bulla_client::Client;
-use futures::future::join_all;
+use futures::future::try_join_all;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -55,20 +56,37 @@ pub(crate) struct Wanted {
     pub(crate) door: Door,
     /// Transfers in a request.
     pub(crate) batch: u64,
+    /// Requests that a caller has in flight. The extent counts each as a caller, for each moves things of its own.
+    pub(crate) depth: u64,
     /// How long to send, and how many transfers at most.
     pub(crate) time: Duration,
     pub(crate) transfers: u64,
     /// Transfers a second, all callers together; `None`: as many as are answered.
     pub(crate) rate: Option<u64>,
     /// Callers who ask meanwhile who has what.
-    pub(crate) readers: u64,
+    pub(crate) readers: Beside,
     pub(crate) question: Question,
-    /// So many of the callers send one transfer at a time, as many as are answered.
-    pub(crate) singles: u64,
+    /// Those of the callers who send one transfer at a time.
+    pub(crate) singles: Beside,
+}
+
+/// Callers beside the load.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Beside {
+    pub(crate) callers: u64,
+    /// Requests a second, all of them together; `None`: as many as are answered.
+    pub(crate) rate: Option<u64>,
+}
+
+impl Beside {
+    fn pace(self, began: Instant, turn: u64) -> Pace {
+        Pace::of(began, turn, self.callers, self.rate.map(|rate| rate as f64))
+    }
 }
 
 /// How it went.
 pub(crate) struct Measured {
+    transfers: u64,
     recorded: Course,
     sealed: Course,
     /// How long after its answer each transfer was seen sealed.
@@ -90,61 +108,69 @@ pub(crate) async fn measure<T>(
     client: impl Fn() -> Result<Client, Failure>,
     look: impl AsyncFn() -> Result<T, Failure>,
 ) -> Result<(Measured, [T; 2]), Failure> {
-    let Wanted { extent, door, batch, time, transfers, rate, readers, question, singles } = wanted;
-    let mut clients: Vec<Client> = (0..extent.callers + readers).map(|_| client()).collect::<Result<_, _>>()?;
-    furnish(extent, &clients).await?;
+    let Wanted { extent, door, batch, depth, time, transfers, rate, readers, question, singles } = wanted;
+    let in_bulk = extent.callers - singles.callers;
+    let clients = |count| (0..count).map(|_| client()).collect::<Result<Vec<Client>, _>>();
+    let [of_bulk, of_singles, of_readers] = [in_bulk / depth, singles.callers, readers.callers].map(clients);
+    let (of_bulk, of_singles, of_readers, watcher) = (of_bulk?, of_singles?, of_readers?, client()?);
+    furnish(extent, &of_bulk[0]).await?;
+    // Connections are made before time is taken.
+    let in_flight = of_bulk.iter().flat_map(|client| repeat_n(client, depth as usize));
+    try_join_all(in_flight.chain(&of_singles).chain(&of_readers).map(Client::live)).await?;
     let before = look().await?;
 
-    let in_bulk = extent.callers - singles;
-    let every = rate.map(|rate| Duration::from_secs_f64((batch * in_bulk) as f64 / rate as f64));
     let began = Instant::now();
-    let load = Arc::new(Load { door, left: AtomicU64::new(transfers), began, ends: began + time });
+    let load = Arc::new(Load { door, left: AtomicU64::new(transfers), ends: began + time });
     let bar = progress_bar(100, "%").with_message("measuring");
     let show = |done: u64| {
         let of_time = began.elapsed().as_secs_f64() / time.as_secs_f64();
         bar.set_position((100.0 * of_time.max(done as f64 / transfers as f64)) as u64);
     };
-    let of_readers = clients.split_off(extent.callers as usize);
+    // Each a task of its own, as callers are in a program: in one, they would wait for each other.
+    let mut callers = JoinSet::new();
+    let mut start = |client: Client, batch, paces: Vec<(u64, Pace)>, is_single| {
+        let load = Arc::clone(&load);
+        callers.spawn(async move {
+            let call = async |(share, pace)| {
+                let mut share = extent.share(share);
+                Ok::<_, Failure>((load.call(&client, &mut share, batch, pace).await?, share))
+            };
+            (try_join_all(paces.into_iter().map(call)).await, is_single)
+        });
+    };
+    for (first, client) in (0..).step_by(depth as usize).zip(of_bulk) {
+        let pace = |turn| (turn, Pace::of(began, turn, in_bulk, rate.map(|rate| rate as f64 / batch as f64)));
+        start(client, batch, (first..first + depth).map(pace).collect(), false);
+    }
+    for (turn, client) in (0..).zip(of_singles) {
+        start(client, 1, vec![(in_bulk + turn, singles.pace(began, turn))], true);
+    }
     let (mut shares, mut of_singles) = (Vec::new(), Vec::new());
     let (last, watched) = watch::channel(None);
-    let watcher = client()?;
     let callers = async {
-        // Each a task of its own, as callers are in a program: in one, they would wait for each other.
-        let mut callers = JoinSet::new();
-        for (caller, client) in (0..).zip(clients) {
-            // Those who send at their times take turns.
-            let turn = every.map_or(Duration::ZERO, |every| every * caller / in_bulk as u32);
-            let is_single = u64::from(caller) >= in_bulk;
-            let pace = if is_single {
-                Pace { batch: 1, every: None, turn: Duration::ZERO }
-            } else {
-                Pace { batch, every, turn }
-            };
-            let (load, mut share) = (Arc::clone(&load), extent.share(caller.into()));
-            callers.spawn(async move { (load.call(&client, &mut share, pace).await, share, is_single) });
-        }
         let mut answered = Vec::new();
         while !callers.is_empty() {
             show(transfers - load.left.load(Ordering::Relaxed));
             if let Ok(Some(ended)) = timeout(SHOWN_EVERY, callers.join_next()).await {
-                let (of_caller, share, is_single) = ended.expect("no caller panics");
-                let of_caller = of_caller?;
-                of_singles.extend(of_caller.iter().filter(|_| is_single).map(|one| (one.due, one.recorded)));
-                answered.extend(of_caller);
-                shares.push(share);
+                let (of_caller, is_single) = ended.expect("no caller panics");
+                for (of_share, share) in of_caller? {
+                    if is_single { &mut of_singles } else { &mut answered }.extend(of_share);
+                    shares.push(share);
+                }
             }
         }
-        last.send_replace(answered.iter().map(|one| one.height).max());
+        last.send_replace(answered.iter().chain(&of_singles).map(|one| one.height).max());
         bar.finish_and_clear();
         Ok::<_, Failure>(answered)
     };
-    let mut readers = JoinSet::new();
-    for (reader, client) in (extent.callers..).zip(of_readers) {
-        readers.spawn(readers::ask(client, extent, question, Chance::new(reader), watched.clone()));
+    let mut asking = JoinSet::new();
+    for (turn, client) in (0..).zip(of_readers) {
+        let (chance, pace) = (Chance::new(extent.callers + turn), readers.pace(began, turn));
+        asking.spawn(readers::ask(client, extent, question, chance, pace, watched.clone()));
     }
     let readers = async {
         let mut read = Vec::new();
-        while let Some(ended) = readers.join_next().await {
+        while let Some(ended) = asking.join_next().await {
             read.append(&mut ended.expect("no reader panics")?);
         }
         Ok(read)
@@ -152,49 +178,56 @@ pub(crate) async fn measure<T>(
     let sealed = sealing::watch(&watcher, watched.clone());
     let (answered, read, sealed) = tokio::try_join!(callers, readers, sealed)?;
     let after = look().await?;
-    let measured = Measured::of(&answered, [&read, &of_singles], &sealed, began);
+    let measured = Measured::of(&answered, &of_singles, &read, &sealed, began);
     check::positions(extent, &shares, &watcher).await?;
     Ok((measured, [before, after]))
 }
 
 /// Makes everything known that moves, and everybody who holds it.
-async fn furnish(extent: Extent, clients: &[Client]) -> Result<(), Failure> {
+async fn furnish(extent: Extent, client: &Client) -> Result<(), Failure> {
     let furniture: Vec<_> = extent.furniture().collect();
     let bar = progress_bar(furniture.len() as u64, "records").with_message("furnishing");
     let mut height = 0;
     // Whatever a record needs stands before it, so they go one after the other.
     for chunk in furniture.chunks(FURNISH) {
-        height = load::submit(&clients[0], Format::Compact, chunk, &[Fate::Recorded; FURNISH]).await?;
+        height = load::submit(client, Format::Compact, chunk, &[Fate::Recorded; FURNISH]).await?;
         bar.inc(chunk.len() as u64);
     }
     bar.finish_and_clear();
     // Only what is sealed has proofs, and sealing it is no part of what is measured.
-    sealing::watch(&clients[0], watch::channel(Some(height)).1).await?;
-    // Connections are made before time is taken.
-    join_all(clients.iter().map(Client::live)).await.into_iter().collect::<Result<(), _>>()?;
-    Ok(())
+    sealing::watch(client, watch::channel(Some(height)).1).await.map(drop)
 }
 
 impl Measured {
-    fn of(answered: &[Answered], beside: [&[(Instant, Instant)]; 2], seen: &Sealed, began: Instant) -> Measured {
+    fn of(
+        in_bulk: &[Answered],
+        singles: &[Answered],
+        read: &[(Instant, Instant)],
+        seen: &Sealed,
+        began: Instant,
+    ) -> Measured {
         let (mut recorded, mut sealed) = (Course::new(began), Course::new(began));
         let mut unsealed = Latencies::new();
-        for one in answered {
+        // Singles that were late are answered when the load is over, and that time is none of the load's.
+        let end = in_bulk.iter().map(|one| one.recorded).max();
+        for one in in_bulk.iter().chain(singles).filter(|one| end.is_none_or(|end| one.recorded <= end)) {
             recorded.add(one.transfers, one.due, one.recorded);
             let (_, at) = seen.range(one.height..).next().expect("it was waited for until the last was sealed");
             sealed.add(one.transfers, one.due, *at);
             unsealed.add(at.saturating_duration_since(one.recorded), one.transfers);
         }
-        let [read, singles] = beside.map(|times| {
+        let transfers = in_bulk.iter().chain(singles).map(|one| one.transfers).sum();
+        let singles = Vec::from_iter(singles.iter().map(|one| (one.due, one.recorded)));
+        let [read, singles] = [read, &singles].map(|times| {
             let mut course = Course::new(began);
             times.iter().for_each(|(asked, answered)| course.add(1, *asked, *answered));
             (!times.is_empty()).then_some(course)
         });
-        Measured { recorded, sealed, unsealed, read, singles }
+        Measured { transfers, recorded, sealed, unsealed, read, singles }
     }
 
     pub(crate) fn transfers(&self) -> u64 {
-        self.recorded.transfers()
+        self.transfers
     }
 
     /// Questions that were answered, if any were asked.
@@ -248,3 +281,19 @@ impl Measured {
 const FURNISH: usize = 4_000;
 /// How often the bar moves.
 const SHOWN_EVERY: Duration = Duration::from_millis(100);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_single_that_is_answered_after_the_load_is_late_and_takes_nothing_from_the_rate() {
+        let began = Instant::now();
+        let at = |s| began + Duration::from_secs(s);
+        let answered = |s, transfers| Answered { due: began, recorded: at(s), height: 1, transfers };
+        let singles = [answered(1, 1), answered(9, 1)];
+        let measured = Measured::of(&[answered(2, 99)], &singles, &[], &Sealed::from([(1, at(10))]), began);
+        assert_eq!((measured.transfers(), measured.recorded_per_s()), (101, 50.0));
+        assert_eq!(measured.singles.unwrap().transfers(), 2);
+    }
+}

@@ -7,6 +7,7 @@ use clap::ValueEnum;
 use tokio::sync::watch;
 
 use super::choice::Chance;
+use super::load::Pace;
 use super::work::{Extent, Goods};
 use crate::cli::Failure;
 
@@ -23,8 +24,8 @@ pub(crate) enum Question {
     Proof,
 }
 
-/// Asks one question after the other until it is known what the `last` transfer is, each about any asset or party; says when
-/// each was asked and answered.
+/// Asks all questions that are due before it is known what the `last` transfer is, one at least, each about any asset or party; says when
+/// each was due and answered.
 ///
 /// # Errors
 /// When a question is not answered.
@@ -33,11 +34,19 @@ pub(crate) async fn ask(
     extent: Extent,
     question: Question,
     mut chance: Chance,
-    last: watch::Receiver<Option<u64>>,
+    mut pace: Pace,
+    mut last: watch::Receiver<Option<u64>>,
 ) -> Result<Vec<(Instant, Instant)>, Failure> {
-    let mut answered = Vec::new();
-    while answered.is_empty() || last.borrow().is_none() {
-        let asked = Instant::now();
+    let (mut answered, mut ended) = (Vec::new(), None);
+    while answered.is_empty() || ended.is_none_or(|ended| pace.due < ended) {
+        tokio::select! {
+            biased;
+            _known = last.changed(), if ended.is_none() => {
+                ended = Some(Instant::now());
+                continue;
+            }
+            () = pace.wait() => {}
+        }
         let mut any = |of| extent.choice.below(of, &mut chance);
         let (asset, party) = match extent.goods {
             Goods::Unique => (extent.asset(any(extent.assets)), None),
@@ -53,7 +62,8 @@ pub(crate) async fn ask(
             (Question::Receipt, _) => drop(client.receipt(extent.enrolment(any(extent.parties)).0, false).await?),
             (Question::Proof, party) => drop(client.asset_proof(&asset, party).await?),
         }
-        answered.push((asked, Instant::now()));
+        let now = Instant::now();
+        answered.push((pace.answered(now), now));
     }
     Ok(answered)
 }

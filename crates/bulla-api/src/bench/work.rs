@@ -26,10 +26,11 @@ pub(crate) enum Ids {
 }
 
 impl Ids {
-    fn next(self) -> RecordId {
-        RecordId(match self {
-            Ids::Time => Uuid::now_v7(),
-            Ids::Random => Uuid::new_v4(),
+    /// Those of one request. In order of time the first is counted up from (RFC 9562 section 6.2, method 2).
+    fn of_request(self) -> impl Iterator<Item = RecordId> {
+        (Uuid::now_v7().as_u128()..).map(move |counted| match self {
+            Ids::Time => RecordId(Uuid::from_u128(counted)),
+            Ids::Random => RecordId(Uuid::new_v4()),
         })
     }
 }
@@ -125,27 +126,30 @@ pub(crate) struct Share {
 }
 
 impl Share {
-    /// The next transfer, and what is to become of it, whatever other callers do.
-    pub(crate) fn next(&mut self) -> (Transfer, Fate) {
-        let Extent { ids, rejections, repeats, .. } = self.extent;
+    /// The next transfers, and what is to become of each, whatever other callers do.
+    pub(crate) fn request(&mut self, transfers: usize) -> (Vec<Transfer>, Vec<Fate>) {
+        self.extent.ids.of_request().take(transfers).map(|record_id| self.next(record_id)).unzip()
+    }
+
+    fn next(&mut self, record_id: RecordId) -> (Transfer, Fate) {
+        let Extent { rejections, repeats, .. } = self.extent;
         match (self.last, self.chance.below(100)) {
             (Some(last), lot) if lot < repeats => (last, Fate::Repeated),
             // A thing that was just given away, or more units than there are.
             (Some(last), lot) if lot < repeats + rejections => {
                 let quantity = if last.quantity_asset { ISSUED * ISSUED } else { 1 };
-                (Transfer { record_id: ids.next(), quantity, ..last }, Fate::Rejected)
+                (Transfer { record_id, quantity, ..last }, Fate::Rejected)
             }
             _ => {
-                let transfer = self.transfer();
+                let transfer = self.transfer(record_id);
                 (*self.last.insert(transfer), Fate::Recorded)
             }
         }
     }
 
     /// One that follows from those before it.
-    fn transfer(&mut self) -> Transfer {
+    fn transfer(&mut self, record_id: RecordId) -> Transfer {
         let extent = self.extent;
-        let record_id = extent.ids.next();
         match extent.goods {
             Goods::Unique => {
                 let place = extent.choice.below(self.moves.len() as u64, &mut self.chance);
@@ -223,7 +227,8 @@ mod tests {
         extent.furniture().for_each(|transfer| submit((transfer, Fate::Recorded)));
         let mut shares: Vec<Share> = (0..3).map(|caller| extent.share(caller)).collect();
         for turn in 0..100 {
-            submit(shares[turn % 3].next());
+            let (transfers, fates) = shares[turn % 3].request(1 + turn % 2);
+            transfers.into_iter().zip(fates).for_each(&mut submit);
         }
         for asset in ledger.assets().filter(|_| goods == Goods::Unique) {
             let number = asset.asset_id.0.as_u64_pair().1;

@@ -11,8 +11,13 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::{Exit, Failure, Printer, Servers};
-use crate::bench::{self, Account, Choice, Comeback, Cost, Door, Extent, Format, Goods, Ids, Limits, Question, Wanted};
+use crate::bench::{
+    self, Account, Beside, Choice, Comeback, Cost, Door, Extent, Format, Goods, Ids, Limits, Question, Wanted,
+};
 use crate::scratch::{self, Cluster, Purpose, Telling};
+
+/// As many connections as a server takes of one address, unless it is told otherwise.
+const IN_FLIGHT_MAX: u64 = 1_024;
 
 /// Measure how many transfers a second are recorded and sealed, and how long each takes
 ///
@@ -45,18 +50,27 @@ pub(crate) struct Bench {
     /// Transfers in a request
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u16).range(1..=8_190))]
     batch: u16,
-    /// Callers that send at once: each has a connection, and on it one request in flight
-    #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=1_024))]
+    /// Callers that send at once
+    #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=IN_FLIGHT_MAX))]
     callers: u64,
+    /// Requests that each of them has in flight. Each takes a connection, for HTTP/1.1 answers those of one in turn
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=IN_FLIGHT_MAX))]
+    depth: u64,
     /// Callers that ask meanwhile who has what, each a question at a time
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=1_024))]
     readers: u64,
     /// What those ask
     #[arg(long, value_enum, default_value_t = Question::Holder, requires = "readers")]
     question: Question,
+    /// Questions a second that are due, as with --rate. Else as many as are answered
+    #[arg(long, value_name = "N", requires = "readers", value_parser = clap::value_parser!(u64).range(1..))]
+    read_rate: Option<u64>,
     /// More callers, who send one transfer at a time meanwhile: how long do they wait beside the others?
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=1_024))]
     singles: u64,
+    /// Transfers of those a second that are due, as with --rate. Else as many as are answered
+    #[arg(long, value_name = "N", requires = "singles", value_parser = clap::value_parser!(u64).range(1..))]
+    singles_rate: Option<u64>,
     /// Of a hundred transfers, how many break a rule. They must be refused, and do not count as recorded
     #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=50))]
     rejections: u64,
@@ -107,8 +121,11 @@ impl Bench {
         if self.comeback && self.embedded && self.nodes == 1 {
             return Err(Failure::could_not("--comeback stops a process: leave out --embedded, or give more --nodes"));
         }
-        if self.callers + self.singles > self.assets {
-            return Err(Failure::could_not("every caller needs an asset of its own: give more --assets"));
+        if self.callers * self.depth > IN_FLIGHT_MAX {
+            return Err(Failure::could_not(format!("--callers times --depth is {IN_FLIGHT_MAX} at most: give less")));
+        }
+        if self.in_flight() > self.assets {
+            return Err(Failure::could_not("every request in flight needs an asset of its own: give more --assets"));
         }
         self.make_room_for_page()?;
         if servers.are_named() {
@@ -118,10 +135,15 @@ impl Bench {
         scratch::run(purpose, printer, |_| {}, async |cluster, telling| self.measure(cluster, telling).await).await
     }
 
+    /// Requests with transfers.
+    fn in_flight(&self) -> u64 {
+        self.callers * self.depth + self.singles
+    }
+
     fn wanted(&self, door: Door) -> Wanted {
         let since_1970 = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let (goods, choice, ids) = (self.goods, self.choice, self.ids);
-        let (assets, parties, callers) = (self.assets, self.parties, self.callers + self.singles);
+        let (assets, parties, callers) = (self.assets, self.parties, self.in_flight());
         let (rejections, repeats) = (self.rejections, self.repeats);
         Wanted {
             extent: Extent {
@@ -137,12 +159,13 @@ impl Bench {
             },
             door,
             batch: self.batch.into(),
+            depth: self.depth,
             time: Duration::from_secs(self.seconds.unwrap_or(if self.transfers.is_some() { 86_400 } else { 10 })),
             transfers: self.transfers.unwrap_or(u64::MAX),
             rate: self.rate,
-            readers: self.readers,
+            readers: Beside { callers: self.readers, rate: self.read_rate },
             question: self.question,
-            singles: self.singles,
+            singles: Beside { callers: self.singles, rate: self.singles_rate },
         }
     }
 
@@ -247,6 +270,7 @@ impl Bench {
             "embedded": self.embedded, "choice": format!("{:?}", self.choice), "ids": format!("{:?}", self.ids),
             "assets": self.assets, "parties": self.parties, "rejections": self.rejections, "repeats": self.repeats,
             "question": format!("{:?}", self.question), "singles": self.singles,
+            "depth": self.depth, "read_rate": self.read_rate, "singles_rate": self.singles_rate,
         })
     }
 

@@ -5,9 +5,9 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use bulla_benches::{Workload, height_of};
-use bulla_ledger::{Facts, Place, ReferenceLedger, Transfer, decide};
+use bulla_ledger::{Facts, Place, ReferenceLedger, decide};
 use bulla_node::{NodeOptions, found, identity_files};
-use bulla_storage::{Batch, Closing, Item, LogOp, Store, StoreOptions};
+use bulla_storage::{Closing, EncodedBatch, Item, LogOp, Store, StoreOptions};
 use criterion::Criterion;
 
 use super::cpu::{bench, elapsed, timed};
@@ -15,8 +15,15 @@ use super::cpu::{bench, elapsed, timed};
 const ASSETS: u64 = 10_000;
 const BATCH: usize = 8_190;
 const TABLE: usize = 8 * BATCH;
-const STEPS: [&str; 7] =
-    ["encoded", "appended to the log", "decoded", "applied", "closed", "stored", "hashed again, to be signed"];
+const STEPS: [&str; 7] = [
+    "encoded",
+    "appended to the log",
+    "checked",
+    "decoded and applied",
+    "closed",
+    "stored",
+    "hashed again, to be signed",
+];
 
 pub fn measure(criterion: &mut Criterion) {
     let (workload, group) = (Workload::new(ASSETS, u64::MAX), format!("a transfer among {ASSETS} assets"));
@@ -58,13 +65,10 @@ fn table(store: &Store, items: &[Item]) -> [Duration; STEPS.len()] {
     for items in items.chunks(BATCH) {
         let encoded: Vec<_> = timed(&mut times[0], || items.iter().map(|item| item.transfer.encode()).collect());
         let index = log.state().last.map_or(0, |last| last + 1);
-        let append = [LogOp::Append { index, entry: encoded.concat().into() }];
+        let entry = encoded.concat().into();
+        let append = [LogOp::Append { index, entry: Clone::clone(&entry) }];
         timed(&mut times[1], || log.commit_without_payloads(&append)).expect("appended");
-        let item = |bytes: &[u8; Transfer::LEN]| Item {
-            transfer: Transfer::decode(bytes).expect("a transfer"),
-            payload: None,
-        };
-        let batches = [Batch { atomic: false, items: timed(&mut times[2], || encoded.iter().map(item).collect()) }];
+        let batches = [timed(&mut times[2], || EncodedBatch::new(false, entry, [].into())).expect("transfers")];
         let answers = timed(&mut times[3], || ledger.apply_requests(1, &batches)).expect("applied");
         assert!(answers[0].iter().all(|answer| height_of(answer) == height));
     }

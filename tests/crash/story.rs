@@ -72,7 +72,7 @@ fn close_next(store: &Store) -> Result<Arc<ClosedTable>, StorageError> {
     let ledger = store.ledger();
     let height = ledger.open_table().height;
     let time_us = 1_000 * (height + 1);
-    ledger.apply_requests(time_us, &[Batch { atomic: false, items: items(height) }])?;
+    ledger.apply_requests(time_us, &[Batch { atomic: false, items: items(height) }.into()])?;
     let closing = Closing { closed_us: time_us + 500, raft_term: 1, raft_index: height, replay_from: vec![7; 24] };
     Ok(ledger.close(height, closing).expect("it is the open table"))
 }

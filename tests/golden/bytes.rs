@@ -35,7 +35,7 @@ fn new_node(place: usize) -> (TempDir, Store) {
 fn seal_block(store: &Store, height: u64, items: Vec<Item>) {
     let ledger = store.ledger();
     let opened_us = START_US + height * 1_000_000;
-    ledger.apply_requests(opened_us, &[Batch { atomic: false, items }]).unwrap();
+    ledger.apply_requests(opened_us, &[Batch { atomic: false, items }.into()]).unwrap();
     let closing =
         Closing { closed_us: opened_us + 500_000, raft_term: 1, raft_index: 10 + height, replay_from: vec![] };
     let closed = ledger.close(height, closing).unwrap();

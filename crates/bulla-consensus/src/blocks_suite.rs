@@ -117,7 +117,7 @@ fn record(store: &Store, blocks: u64) {
             Item { transfer: Transfer::enroll(RecordId(id), PartyId(id)), payload: None }
         });
         let batch = Batch { atomic: true, items: items.collect() };
-        store.ledger().apply_requests(100 + height, &[batch]).unwrap();
+        store.ledger().apply_requests(100 + height, &[batch.into()]).unwrap();
         let closing = Closing {
             closed_us: 100 + height,
             raft_term: 1,

@@ -7,12 +7,14 @@
 //! servers    version | head: height, name and public key of each
 //! ```
 //!
-//! The requests stand at the end, in the frozen layout of the ledger. From here to the logs of all servers they are only copied.
+//! The requests stand at the end, in the frozen layout of the ledger. From the door to the logs of all servers they are only copied.
+
+use std::collections::BTreeMap;
 
 use bincode::{Decode, Encode};
 use bulla_ledger::{Payload, Transfer};
 use bulla_sealing::{Attestation, ConfigNode, Hash};
-use bulla_storage::{Batch, Item};
+use bulla_storage::EncodedBatch;
 use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::types::Command;
@@ -22,7 +24,7 @@ use crate::wire::{self, WireError};
 #[derive(Debug, Clone)]
 pub(crate) enum Content {
     /// Record these batches, at the time at which the leader proposed them.
-    Requests { time_us: u64, batches: Vec<Batch> },
+    Requests { time_us: u64, batches: Vec<EncodedBatch> },
     /// Close the table of this height, if it is the open one.
     Close { height: u64, closed_us: u64 },
     /// A voter's word that it has stored the table of this height and computed this root for it.
@@ -65,24 +67,19 @@ struct ItemPayload {
 const WHAT: &str = "command";
 
 /// Lays out the command that records `batches`.
-pub(crate) fn requests<'a>(time_us: u64, batches: impl Iterator<Item = &'a Batch> + Clone) -> Command {
-    let items = || batches.clone().flat_map(|batch| &batch.items);
-    let payloads = items().enumerate().filter_map(|(item, request)| {
-        let payload = request.payload.as_ref()?;
-        Some(ItemPayload { item: item as u32, salt: payload.salt, bytes: payload.bytes.clone() })
-    });
-    let head = Head::Requests {
-        time_us,
-        batches: batches
-            .clone()
-            .map(|batch| BatchHead { atomic: batch.atomic, items: batch.items.len() as u32 })
-            .collect(),
-        payloads: payloads.collect(),
-    };
-    let head = wire::encode(&head);
-    let mut out = BytesMut::with_capacity(head.len() + items().count() * Transfer::LEN);
+pub(crate) fn requests<'a>(time_us: u64, batches: impl Iterator<Item = &'a EncodedBatch> + Clone) -> Command {
+    let (mut heads, mut payloads, mut before) = (Vec::new(), Vec::new(), 0);
+    for batch in batches.clone() {
+        heads.push(BatchHead { atomic: batch.atomic, items: batch.count() as u32 });
+        for (place, Payload { salt, bytes }) in batch.payloads() {
+            payloads.push(ItemPayload { item: (before + place) as u32, salt: *salt, bytes: bytes.clone() });
+        }
+        before += batch.count();
+    }
+    let head = wire::encode(&Head::Requests { time_us, batches: heads, payloads });
+    let mut out = BytesMut::with_capacity(head.len() + before * Transfer::LEN);
     out.put_slice(&head);
-    items().for_each(|item| out.put_slice(&item.transfer.encode()));
+    batches.for_each(|batch| out.put_slice(batch.requests()));
     Command(out.freeze())
 }
 
@@ -114,7 +111,7 @@ pub(crate) fn read(bytes: &Bytes) -> Result<Content, WireError> {
     let (head, rest) = wire::decode_prefix(WHAT, bytes)?;
     match head {
         Head::Requests { time_us, batches, payloads } => {
-            Ok(Content::Requests { time_us, batches: read_batches(&batches, payloads, rest)? })
+            Ok(Content::Requests { time_us, batches: read_batches(&batches, payloads, bytes.slice_ref(rest))? })
         }
         _ if !rest.is_empty() => Err(WireError::new(WHAT, "bytes left over")),
         Head::Close { height, closed_us } => Ok(Content::Close { height, closed_us }),
@@ -148,23 +145,26 @@ pub(crate) fn may_have_payloads(Command(bytes): &Command) -> bool {
     matches!(wire::decode_prefix(WHAT, bytes), Err(_) | Ok((HeadStart::Requests { payloads: 1.., .. }, _)))
 }
 
-fn read_batches(heads: &[BatchHead], payloads: Vec<ItemPayload>, requests: &[u8]) -> Result<Vec<Batch>, WireError> {
+fn read_batches(
+    heads: &[BatchHead],
+    payloads: Vec<ItemPayload>,
+    mut requests: Bytes,
+) -> Result<Vec<EncodedBatch>, WireError> {
     let promised: u64 = heads.iter().map(|head| u64::from(head.items)).sum();
     if requests.len() as u64 != promised * Transfer::LEN as u64 {
         return Err(WireError::new(WHAT, format!("{promised} requests promised, {} bytes follow", requests.len())));
     }
-    let mut payloads = payloads.into_iter().peekable();
-    let mut requests = requests.chunks_exact(Transfer::LEN).zip(0u32..);
-    let mut batches = Vec::with_capacity(heads.len());
+    let (mut payloads, mut batches) = (payloads.into_iter().peekable(), Vec::with_capacity(heads.len()));
+    let mut first = 0;
     for head in heads {
-        let mut items = Vec::with_capacity(head.items as usize);
-        for (request, number) in requests.by_ref().take(head.items as usize) {
-            let transfer = Transfer::decode(request).map_err(|error| WireError::new(WHAT, error))?;
-            let payload = payloads.next_if(|payload| payload.item == number);
-            let payload = payload.map(|payload| Payload { salt: payload.salt, bytes: payload.bytes });
-            items.push(Item { transfer, payload });
+        let (mut own, mut next, end) = (BTreeMap::new(), first, first + head.items as usize);
+        while let Some(payload) = payloads.next_if(|payload| (next..end).contains(&(payload.item as usize))) {
+            own.insert(payload.item as usize - first, Payload { salt: payload.salt, bytes: payload.bytes });
+            next = payload.item as usize + 1;
         }
-        batches.push(Batch { atomic: head.atomic, items });
+        let batch = EncodedBatch::new(head.atomic, requests.split_to((end - first) * Transfer::LEN), own);
+        batches.push(batch.map_err(|error| WireError::new(WHAT, error))?);
+        first = end;
     }
     match payloads.next() {
         None => Ok(batches),
@@ -175,6 +175,7 @@ fn read_batches(heads: &[BatchHead], payloads: Vec<ItemPayload>, requests: &[u8]
 #[cfg(test)]
 mod tests {
     use bulla_ledger::{PartyId, RecordId};
+    use bulla_storage::{Batch, Item};
     use uuid::Uuid;
 
     use super::*;
@@ -188,11 +189,12 @@ mod tests {
 
     #[test]
     fn requests_read_back_in_their_batches_with_their_payloads() {
-        let batches = vec![
+        let batches = [
             Batch { atomic: true, items: vec![enroll(1, None), enroll(3, Some("{\"name\":\"stores\"}"))] },
             Batch { atomic: false, items: vec![] },
             Batch { atomic: false, items: vec![enroll(5, Some("{}"))] },
-        ];
+        ]
+        .map(EncodedBatch::from);
         let command = requests(77, batches.iter());
         check_known(&command.0).unwrap();
         let Content::Requests { time_us, batches: read } = read(&command.0).unwrap() else { panic!("not requests") };
@@ -203,9 +205,25 @@ mod tests {
     #[test]
     fn a_command_cut_off_at_any_byte_is_refused_and_never_misread() {
         let command =
-            requests(77, [Batch { atomic: false, items: vec![enroll(1, Some("{}")), enroll(3, None)] }].iter());
+            requests(77, [Batch { atomic: false, items: vec![enroll(1, Some("{}")), enroll(3, None)] }.into()].iter());
         for length in 0..command.0.len() {
             assert!(read(&command.0.slice(..length)).is_err(), "cut off after {length} bytes");
+        }
+    }
+
+    #[test]
+    fn payloads_are_of_requests_that_are_there_each_once_and_in_order() {
+        let with_payloads_of = |items: &[u32]| {
+            let payloads = items.iter().map(|item| ItemPayload { item: *item, salt: [9; 32], bytes: Vec::new() });
+            let batches = [2, 0, 2].map(|items| BatchHead { atomic: false, items }).into();
+            let head = wire::encode(&Head::Requests { time_us: 77, batches, payloads: payloads.collect() });
+            read(&[&head[..], &enroll(1, None).transfer.encode().repeat(4)].concat().into())
+        };
+        let Ok(Content::Requests { batches, .. }) = with_payloads_of(&[0, 1, 3]) else { panic!("not requests") };
+        let places = batches.iter().map(|batch| Vec::from_iter(batch.payloads().keys().copied()));
+        assert_eq!(Vec::from_iter(places), [vec![0, 1], vec![], vec![1]]);
+        for items in [&[1, 0][..], &[1, 1], &[2, 1], &[4], &[u32::MAX]] {
+            assert!(with_payloads_of(items).is_err(), "{items:?}");
         }
     }
 
@@ -230,7 +248,7 @@ mod tests {
 
     #[test]
     fn only_a_command_that_is_known_to_have_no_payload_passes_for_one() {
-        let batch = |payload| Batch { atomic: false, items: vec![enroll(1, None), enroll(3, payload)] };
+        let batch = |payload| Batch { atomic: false, items: vec![enroll(1, None), enroll(3, payload)] }.into();
         assert!(may_have_payloads(&requests(77, [batch(None), batch(Some(""))].iter())));
         assert!(may_have_payloads(&Command(Bytes::from_static(b"of a later release"))));
         for command in [requests(77, [batch(None), batch(None)].iter()), close(8, 99), servers(8, &[])] {

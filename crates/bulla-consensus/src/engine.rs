@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bulla_ledger::RecordId;
-use bulla_storage::{Batch, QuarantineReason, Store};
+use bulla_storage::{EncodedBatch, QuarantineReason, Store};
 use bytes::Bytes;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
@@ -99,7 +99,7 @@ impl Engine {
 
     /// The batch without the payloads that nothing compares any more, because those of the records that it repeats were erased,
     /// or the requests refused for good: what is not to be kept need not come into the log once more.
-    pub(crate) fn without_erased(&self, mut batch: Batch) -> Batch {
+    pub(crate) fn without_erased(&self, mut batch: EncodedBatch) -> EncodedBatch {
         if let Err(error) = self.store.ledger().drop_erased(&mut batch) {
             tracing::warn!(%error, "whether a payload was erased is not known");
         }

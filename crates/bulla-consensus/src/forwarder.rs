@@ -49,7 +49,7 @@ async fn ask(engine: &Engine, submissions: &[Submission]) -> Decision {
             let read = |batch: Vec<_>| batch.into_iter().map(Answer::try_from).collect::<Result<Vec<_>, _>>();
             let answers: Result<Vec<_>, _> = answers.into_iter().map(read).collect();
             let fits =
-                |answers: &Vec<Vec<Answer>>| answers.iter().map(Vec::len).eq(batches().map(|batch| batch.items.len()));
+                |answers: &Vec<Vec<Answer>>| answers.iter().map(Vec::len).eq(batches().map(|batch| batch.count()));
             answers.ok().filter(fits).ok_or(Undecided::TryAgain)
         }
         Ok((Reply::Overloaded, _)) => Err(Undecided::Overloaded),

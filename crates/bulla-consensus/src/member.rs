@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, RwLock, Weak};
 use std::time::Duration;
 
 use bulla_ledger::RecordId;
-use bulla_storage::{Answer, Batch, Belonging, Quarantine, QuarantineReason, Store};
+use bulla_storage::{Answer, Belonging, EncodedBatch, Quarantine, QuarantineReason, Store};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::sync::{broadcast, watch};
@@ -211,7 +211,7 @@ impl Member {
     ///
     /// # Errors
     /// See [`SubmitError`]. All may be tried again with the same record ids.
-    pub async fn submit(&self, batch: Batch) -> Result<Vec<Answer>, SubmitError> {
+    pub async fn submit(&self, batch: impl Into<EncodedBatch>) -> Result<Vec<Answer>, SubmitError> {
         match self.run().filter(|_| self.0.store.quarantine().is_none()) {
             // One that was taken out of agreement meanwhile has stopped, and this member has not.
             Some(run) => run.submit(batch).await.map_err(|error| match (error, self.quarantine()) {

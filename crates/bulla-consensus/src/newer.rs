@@ -82,7 +82,7 @@ mod tests {
 
         let id = Uuid::from_u128(7);
         let item = Item { transfer: Transfer::enroll(RecordId(id), PartyId(id)), payload: None };
-        let enroll = command::requests(1, [Batch { atomic: false, items: vec![item] }].iter());
+        let enroll = command::requests(1, [Batch { atomic: false, items: vec![item] }.into()].iter());
         let request = enroll.0.len() - Transfer::LEN;
         let success = Reply::Append(AppendReply::Success);
         assert_eq!(append(&follower, 1, 0, enroll.clone()).await, success);

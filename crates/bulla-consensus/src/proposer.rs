@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bulla_ledger::Record;
-use bulla_storage::Batch;
+use bulla_storage::EncodedBatch;
 use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResponse;
@@ -163,7 +163,7 @@ impl Proposer {
         }
         self.look_at_the_table();
         let batches = || submissions.iter().flat_map(|submission| submission.batches.iter());
-        let leaves: u64 = batches().map(|batch| batch.items.len() as u64).sum();
+        let leaves: u64 = batches().map(|batch| batch.count() as u64).sum();
         let bytes: u64 = batches().map(|batch| table_bytes_of(batch) as u64).sum();
         let settings = &self.engine.settings;
         let full = self.expected.leaves + leaves > settings.table_records_max
@@ -312,8 +312,8 @@ fn decision(decided: Option<Decided>) -> Decision {
 }
 
 /// What a batch will take in a table, in bytes: its leaves with their lengths, and its payloads.
-fn table_bytes_of(batch: &Batch) -> usize {
-    batch.items.len() * (Record::LEN + 2) + payload_bytes(batch)
+fn table_bytes_of(batch: &EncodedBatch) -> usize {
+    batch.count() * (Record::LEN + 2) + payload_bytes(batch)
 }
 
 #[cfg(test)]
@@ -321,7 +321,7 @@ mod tests {
     use std::sync::atomic::AtomicU64;
 
     use bulla_ledger::Transfer;
-    use bulla_storage::{Store, StoreOptions};
+    use bulla_storage::{Batch, Store, StoreOptions};
     use tempfile::TempDir;
 
     use super::*;

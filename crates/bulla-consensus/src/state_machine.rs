@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bulla_ledger::Act;
-use bulla_storage::{Answer, AttestOutcome, Batch, ClosedTable, Closing, ServersOutcome, Store, planted};
+use bulla_storage::{Answer, AttestOutcome, ClosedTable, Closing, EncodedBatch, ServersOutcome, Store, planted};
 use futures::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use tokio::sync::{broadcast, mpsc, watch};
@@ -148,18 +148,18 @@ impl StateMachine {
         Ok(Response::Closed(true))
     }
 
-    fn report_incidents(&self, batches: &[Batch], answers: &[Vec<Answer>]) {
-        let items = batches.iter().flat_map(|batch| &batch.items).zip(answers.iter().flatten());
-        for (item, answer) in items.filter(|(item, _)| item.transfer.act == Act::Incident) {
+    fn report_incidents(&self, batches: &[EncodedBatch], answers: &[Vec<Answer>]) {
+        let requests = batches.iter().zip(answers).flat_map(|(batch, answers)| batch.transfers().zip(answers));
+        for (transfer, answer) in requests.filter(|(transfer, _)| transfer.act == Act::Incident) {
             if let Answer::Recorded { leaf_index, repeated: false, .. } = *answer {
-                let (record_id, closed) = (item.transfer.record_id, item.transfer.subject());
+                let (record_id, closed) = (transfer.record_id, transfer.subject());
                 let _nobody_watches = self.events.send(Event::Incident { record_id, leaf_index, closed });
             }
         }
     }
 
     /// Notes that an entry brought a payload that no record has: refused, or sent again while it was being erased.
-    fn note_refused(&self, log_index: u64, batches: &[Batch], answers: &[Vec<Answer>]) {
+    fn note_refused(&self, log_index: u64, batches: &[EncodedBatch], answers: &[Vec<Answer>]) {
         let ledger = self.store.ledger();
         let is_refused = |answer: &Answer| match answer {
             Answer::Rejected { .. } => true,
@@ -167,8 +167,8 @@ impl StateMachine {
                 *repeated && !matches!(ledger.erased_by(*leaf_index), Ok(None))
             }
         };
-        let mut items = batches.iter().flat_map(|batch| &batch.items).zip(answers.iter().flatten());
-        if items.any(|(item, answer)| item.payload.is_some() && is_refused(answer)) {
+        let mut batches = batches.iter().zip(answers);
+        if batches.any(|(batch, answers)| batch.payloads().keys().any(|place| is_refused(&answers[*place]))) {
             self.progress.send_if_modified(|progress| {
                 progress.refused_index = Some(log_index);
                 false

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bulla_storage::{Answer, Batch};
+use bulla_storage::{Answer, EncodedBatch};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -23,7 +23,8 @@ impl Consensus {
     ///
     /// # Errors
     /// See [`SubmitError`]. All may be tried again with the same record ids.
-    pub async fn submit(&self, batch: Batch) -> Result<Vec<Answer>, SubmitError> {
+    pub async fn submit(&self, batch: impl Into<EncodedBatch>) -> Result<Vec<Answer>, SubmitError> {
+        let batch = batch.into();
         self.check_size(&batch)?;
         let (began, limit) = (Instant::now(), Duration::from_millis(self.engine.settings.submit_ms_max));
         let decided = timeout_at(began + limit, self.submit_until_decided(Arc::new([batch]))).await;
@@ -33,7 +34,7 @@ impl Consensus {
         Ok(answers)
     }
 
-    async fn submit_until_decided(&self, batch: Arc<[Batch]>) -> Result<Vec<Answer>, SubmitError> {
+    async fn submit_until_decided(&self, batch: Arc<[EncodedBatch]>) -> Result<Vec<Answer>, SubmitError> {
         let mut is_tried = false;
         loop {
             if *self.engine.stop.borrow() {
@@ -60,7 +61,10 @@ impl Consensus {
     }
 
     /// Proposes batches as the leader; `None` when this node is not, or is no longer, the leader.
-    pub(crate) async fn submit_here(&self, mut batches: Arc<[Batch]>) -> Result<Option<Vec<Vec<Answer>>>, SubmitError> {
+    pub(crate) async fn submit_here(
+        &self,
+        mut batches: Arc<[EncodedBatch]>,
+    ) -> Result<Option<Vec<Vec<Answer>>>, SubmitError> {
         if !self.engine.most_have_room() {
             return Err(SubmitError::DiskFull);
         }
@@ -68,7 +72,7 @@ impl Consensus {
             // Another server is about to lead.
             return Ok(None);
         }
-        if batches.iter().flat_map(|batch| &batch.items).any(|item| item.payload.is_some()) {
+        if batches.iter().any(|batch| !batch.payloads().is_empty()) {
             batches = batches.iter().map(|batch| self.engine.without_erased(batch.clone())).collect();
         }
         self.queue_up(&self.proposing, batches).await
@@ -79,7 +83,7 @@ impl Consensus {
     async fn queue_up(
         &self,
         queue: &mpsc::UnboundedSender<Submission>,
-        batches: Arc<[Batch]>,
+        batches: Arc<[EncodedBatch]>,
     ) -> Result<Option<Vec<Vec<Answer>>>, SubmitError> {
         let (bytes, is_short) = (batches.iter().map(bytes_of).sum(), are_short(&batches));
         let (waits, bytes_max) = (self.queue_bytes(), self.engine.settings.queue_bytes_max);
@@ -104,8 +108,8 @@ impl Consensus {
         self.engine.settings.queue_bytes_max.min(Semaphore::MAX_PERMITS) - self.room.available_permits()
     }
 
-    fn check_size(&self, batch: &Batch) -> Result<(), SubmitError> {
-        let (records, records_max) = (batch.items.len(), self.engine.settings.batch_records_max);
+    fn check_size(&self, batch: &EncodedBatch) -> Result<(), SubmitError> {
+        let (records, records_max) = (batch.count(), self.engine.settings.batch_records_max);
         if records > records_max {
             return Err(SubmitError::TooManyRecords { records, records_max });
         }

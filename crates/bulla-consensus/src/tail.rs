@@ -46,7 +46,7 @@ fn apply(into: &Ledger, log_id: &LogId, content: Content) -> io::Result<u64> {
     match content {
         Content::Requests { time_us, batches } => {
             into.apply_requests(time_us, &batches).map_err(io::Error::other)?;
-            Ok(batches.iter().map(|batch| batch.items.len() as u64).sum())
+            Ok(batches.iter().map(|batch| batch.count() as u64).sum())
         }
         Content::Close { height, closed_us } => close(into, log_id, height, closed_us).map(|()| 0),
         Content::Servers { height, nodes } => {

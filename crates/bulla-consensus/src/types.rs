@@ -11,7 +11,7 @@ use crate::response::Response;
 use crate::transport::NodeId;
 
 openraft::declare_raft_types!(
-    /// Standard Raft (one leader a term), with commands that are bytes, laid out by the leader.
+    /// Standard Raft (one leader a term), with commands that are bytes: the leader puts a head before the requests as they came.
     pub TypeConfig:
         D = Command,
         R = Response,

@@ -3,13 +3,12 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bulla_ledger::Transfer;
-use bulla_storage::{Answer, Batch};
+use bulla_storage::{Answer, EncodedBatch};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 /// Batches that wait together: those of one caller here, or all that another server passed on at once.
 pub(crate) struct Submission {
-    pub(crate) batches: Arc<[Batch]>,
+    pub(crate) batches: Arc<[EncodedBatch]>,
     pub(crate) bytes: usize,
     pub(crate) is_short: bool,
     pub(crate) answer: oneshot::Sender<Decision>,
@@ -32,7 +31,7 @@ pub(crate) enum Undecided {
 }
 
 /// Whether each of these batches is short, however many callers' they are.
-pub(crate) fn are_short(batches: &[Batch]) -> bool {
+pub(crate) fn are_short(batches: &[EncodedBatch]) -> bool {
     batches.iter().all(|batch| bytes_of(batch) <= SHORT_BYTES)
 }
 
@@ -81,7 +80,7 @@ impl Waiting {
         let (mut gathered, mut bytes, mut records) = (Vec::new(), 0, 0);
         for kind in kinds {
             while let Some(next) = kind.front() {
-                let its_records: usize = next.batches.iter().map(|batch| batch.items.len()).sum();
+                let its_records: usize = next.batches.iter().map(|batch| batch.count()).sum();
                 let fits = bytes + next.bytes <= bytes_max && records + its_records <= ENTRY_RECORDS_MAX;
                 if !fits && !gathered.is_empty() {
                     break;
@@ -113,12 +112,12 @@ pub(crate) fn answer_each(submissions: Vec<Submission>, decision: Decision) {
 
 /// What a batch counts against the limits, in bytes: its requests and its payloads. Frames and salts are not counted, so
 /// that a full batch of plain requests is exactly as long as it looks to its client.
-pub(crate) fn bytes_of(batch: &Batch) -> usize {
-    batch.items.len() * Transfer::LEN + payload_bytes(batch)
+pub(crate) fn bytes_of(batch: &EncodedBatch) -> usize {
+    batch.requests().len() + payload_bytes(batch)
 }
 
-pub(crate) fn payload_bytes(batch: &Batch) -> usize {
-    batch.items.iter().filter_map(|item| item.payload.as_ref()).map(|payload| payload.bytes.len()).sum()
+pub(crate) fn payload_bytes(batch: &EncodedBatch) -> usize {
+    batch.payloads().values().map(|payload| payload.bytes.len()).sum()
 }
 
 #[cfg(test)]

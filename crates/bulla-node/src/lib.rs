@@ -23,8 +23,8 @@ pub use bulla_consensus::{
 pub use bulla_storage::identity as identity_files;
 pub use bulla_storage::tamper;
 pub use bulla_storage::{
-    Annex, Answer, AuditedBlock, Batch, Belonging, BlockFiles, BlockView, CertificateAnswer, ClosedTable, Entry,
-    Finding, HistoryPiece, Holding, Identity, Incident, Item, Ledger, Progress, QuarantineReason, ReadOnlyStore,
+    Annex, Answer, AuditedBlock, Batch, Belonging, BlockFiles, BlockView, CertificateAnswer, ClosedTable, EncodedBatch,
+    Entry, Finding, HistoryPiece, Holding, Identity, Incident, Item, Ledger, Progress, QuarantineReason, ReadOnlyStore,
     ReceiptAnswer, RecordView, Remedy, ScrubStep, StateAnswer, StorageError, Store, StoreOptions, TILE_WIDTH,
     TableInfo, TableState, TableView, Verified, WaitingTable, forget_pages, policy_of, read_ahead,
 };

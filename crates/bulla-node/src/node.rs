@@ -12,8 +12,8 @@ use bulla_ledger::{Asset, AssetId, PartyId, Record, RecordId};
 use bulla_sealing::{Policy, SignedNote};
 use bulla_storage::identity as identity_files;
 use bulla_storage::{
-    Annex, Answer, Batch, Belonging, BlockView, Entry, Identity, Incident, Item, Ledger, ReceiptAnswer, StorageError,
-    Store, TableView, has_to_hear_who_belongs, policy_of,
+    Annex, Answer, Batch, Belonging, BlockView, EncodedBatch, Entry, Identity, Incident, Item, Ledger, ReceiptAnswer,
+    StorageError, Store, TableView, has_to_hear_who_belongs, policy_of,
 };
 use tokio::sync::broadcast;
 use uuid::Uuid;
@@ -188,11 +188,12 @@ impl Node {
         Ok(answers.pop().expect("one request has one answer"))
     }
 
-    /// Records a batch: one answer an item, in their order. An atomic batch is recorded whole or not at all.
+    /// Records a batch: one answer an item, in their order. An atomic batch is recorded whole or not at all. Whoever
+    /// has the bytes of requests gives an [`EncodedBatch`] in the place of a [`Batch`].
     ///
     /// # Errors
     /// As [`Node::submit`].
-    pub async fn submit_batch(&self, batch: Batch) -> Result<Vec<Answer>, SubmitError> {
+    pub async fn submit_batch(&self, batch: impl Into<EncodedBatch>) -> Result<Vec<Answer>, SubmitError> {
         self.0.member.submit(batch).await
     }
 

@@ -2,11 +2,12 @@
 
 use std::cell::RefCell;
 
-use bulla_ledger::{Judge, Outcome, Place, Prior, Rejection, Source, Transfer};
+use bulla_ledger::{Judge, Outcome, Payload, Place, Prior, Rejection, Source, Transfer};
 use uuid::Uuid;
 
-use crate::answer::{Answer, Batch, Item};
+use crate::answer::Answer;
 use crate::changed_rows::TOGETHER;
+use crate::encoded_batch::EncodedBatch;
 use crate::error::StorageError;
 use crate::layers::{Below, Over};
 use crate::ledger::{Ledger, State};
@@ -20,7 +21,7 @@ impl Ledger {
     ///
     /// # Errors
     /// The state is then as before the call.
-    pub fn apply_requests(&self, time_us: u64, batches: &[Batch]) -> Result<Vec<Vec<Answer>>, StorageError> {
+    pub fn apply_requests(&self, time_us: u64, batches: &[EncodedBatch]) -> Result<Vec<Vec<Answer>>, StorageError> {
         let _no_table_closes = self.states();
         let mut recent = self.recent();
         let mut state = self.state_mut();
@@ -31,9 +32,9 @@ impl Ledger {
         let stored = Stored { rows: &**snapshot, blocks: &self.blocks };
         let below = Below { unstored, stored };
         let known = Known { recent: RefCell::new(&mut recent), below };
-        let transfers: Vec<_> = batches.iter().flat_map(|batch| &batch.items).map(|item| &item.transfer).collect();
-        let mut apply = Apply { open, known: &known, time_us, fetched: 0, unfetched: &transfers };
-        let done = batches.iter().map(|batch| apply.batch(batch)).collect();
+        let mut ahead = Ahead { unread: batches.iter().flat_map(EncodedBatch::transfers), read: Vec::new(), taken: 0 };
+        let mut apply = Apply { open, known: &known, time_us };
+        let done = batches.iter().map(|batch| apply.batch(batch, &mut ahead)).collect();
         match state.answers(&self.blocks, time_us, done) {
             Ok(answers) => {
                 state.open.forget_undo();
@@ -68,79 +69,96 @@ impl Done {
     }
 }
 
+/// The requests of all batches, of which the next few are read.
+struct Ahead<T> {
+    unread: T,
+    read: Vec<Transfer>,
+    taken: usize,
+}
+
 /// The open table and what it is judged against.
 struct Apply<'a> {
     open: &'a mut RecordTable,
     known: &'a Known<'a, Below<'a>>,
     time_us: u64,
-    /// Of so many more requests the rows were fetched, and of these not yet.
-    fetched: usize,
-    unfetched: &'a [&'a Transfer],
 }
 
 impl Apply<'_> {
-    fn batch(&mut self, batch: &Batch) -> Result<Vec<Done>, StorageError> {
+    fn batch(
+        &mut self,
+        batch: &EncodedBatch,
+        ahead: &mut Ahead<impl Iterator<Item = Transfer>>,
+    ) -> Result<Vec<Done>, StorageError> {
         let (before, mut judge) = (self.open.mark(), Judge::default());
-        let mut done = Vec::with_capacity(batch.items.len());
-        for item in &batch.items {
-            self.look_ahead();
-            let outcome = self.judge(item, &mut judge)?;
+        let mut done = Vec::with_capacity(batch.count());
+        for place in 0..batch.count() {
+            let request = (self.next(ahead), batch.payloads.get(&place));
+            let outcome = self.judge(request, &mut judge)?;
             if batch.atomic && matches!(outcome, Outcome::Rejected(_) | Outcome::AlreadyRejected(_)) {
                 self.open.roll_back(&before);
-                (done.len() + 1..batch.items.len()).for_each(|_| self.look_ahead());
-                return self.refuse_batch(batch, done.len(), outcome);
+                (place + 1..batch.count()).for_each(|_| _ = self.next(ahead));
+                return self.refuse_batch(batch, place, outcome);
             }
-            self.take(item, outcome)?;
+            self.take(request, outcome)?;
             done.push(Done::of(outcome));
         }
         Ok(done)
     }
 
-    /// Before each request. Every so often the rows of the next ones are fetched, and the leaves of the last ones hashed while
+    /// The next request. Every so often some are read and their rows fetched, and the leaves of the last ones hashed while
     /// the processor still has them.
-    fn look_ahead(&mut self) {
-        if self.fetched == 0 {
-            let next;
-            (next, self.unfetched) = self.unfetched.split_at(self.unfetched.len().min(TOGETHER));
+    fn next<'t>(
+        &mut self,
+        Ahead { unread, read, taken }: &'t mut Ahead<impl Iterator<Item = Transfer>>,
+    ) -> &'t Transfer {
+        if *taken == read.len() {
             self.open.leaves.hash();
-            self.open.rows.fetch(next.iter().copied());
-            self.known.recent.borrow().fetch(next.iter().copied());
-            self.fetched = TOGETHER;
+            read.clear();
+            unread.take(TOGETHER).for_each(|transfer| read.push(transfer));
+            self.open.rows.fetch(read.iter());
+            self.known.recent.borrow().fetch(read.iter());
+            *taken = 0;
         }
-        self.fetched -= 1;
+        *taken += 1;
+        &read[*taken - 1]
     }
 
-    /// The item that failed gets its reason; the others happened before, or do not happen.
-    fn refuse_batch(&mut self, batch: &Batch, failed: usize, reason: &Outcome) -> Result<Vec<Done>, StorageError> {
-        let mut done = Vec::with_capacity(batch.items.len());
-        for (place, item) in batch.items.iter().enumerate() {
+    /// The request that failed gets its reason; the others happened before, or do not happen.
+    fn refuse_batch(
+        &mut self,
+        batch: &EncodedBatch,
+        failed: usize,
+        reason: &Outcome,
+    ) -> Result<Vec<Done>, StorageError> {
+        let mut done = Vec::with_capacity(batch.count());
+        for (place, transfer) in batch.transfers().enumerate() {
             done.push(match place == failed {
                 true => Done::of(reason),
-                false => match self.judge(item, &mut Judge::default())? {
+                false => match self.judge((&transfer, batch.payloads.get(&place)), &mut Judge::default())? {
                     repeated @ Outcome::AlreadyAccepted { .. } => Done::of(repeated),
                     _ => Done::Rejected(Rejection::BatchRejected),
                 },
             });
         }
-        self.take(&batch.items[failed], reason)?;
+        self.take((&batch.transfer(failed), batch.payloads.get(&failed)), reason)?;
         Ok(done)
     }
 
-    fn judge<'j>(&self, item: &Item, judge: &'j mut Judge) -> Result<&'j Outcome, StorageError> {
+    fn judge<'j>(&self, (transfer, payload): Request<'_>, judge: &'j mut Judge) -> Result<&'j Outcome, StorageError> {
         let over = Over { table: self.open, base: self.known };
         let place = Place { leaf_index: self.open.next_leaf(), time_us: self.time_us };
-        judge.judge(&item.transfer, item.payload.as_ref(), &over, place)
+        judge.judge(transfer, payload, &over, place)
     }
 
-    fn take(&mut self, item: &Item, outcome: &Outcome) -> Result<(), StorageError> {
+    fn take(&mut self, (transfer, payload): Request<'_>, outcome: &Outcome) -> Result<(), StorageError> {
         match outcome {
-            Outcome::Accepted(effects) => self.open.record(effects, item.payload.as_ref()),
+            Outcome::Accepted(effects) => self.open.record(effects, payload),
             Outcome::Rejected(rejection) if rejection.is_final() => {
-                self.open.refuse(&item.transfer, *rejection, self.time_us);
+                self.open.refuse(transfer, *rejection, self.time_us)
             }
             // What was erased may have just come again, into the log.
-            Outcome::AlreadyAccepted { .. } if item.payload.is_some() => {
-                let prior = Over { table: &*self.open, base: self.known }.prior(item.transfer.record_id)?;
+            Outcome::AlreadyAccepted { .. } if payload.is_some() => {
+                let prior = Over { table: &*self.open, base: self.known }.prior(transfer.record_id)?;
                 self.open.shred |= matches!(prior, Some(Prior::Accepted { erased: true, .. }));
             }
             Outcome::Rejected(_) | Outcome::AlreadyAccepted { .. } | Outcome::AlreadyRejected(_) => {}
@@ -148,6 +166,8 @@ impl Apply<'_> {
         Ok(())
     }
 }
+
+type Request<'a> = (&'a Transfer, Option<&'a Payload>);
 
 impl State {
     /// Says where everything is. What was recorded now is in the open table.

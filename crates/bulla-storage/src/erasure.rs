@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bulla_ledger::{Prior, Source};
 
-use crate::answer::Batch;
 use crate::changes::{Changes, Transaction};
+use crate::encoded_batch::EncodedBatch;
 use crate::error::StorageError;
 use crate::free_pages::FreePages;
 use crate::ledger::Ledger;
@@ -73,15 +73,15 @@ impl Ledger {
     ///
     /// # Errors
     /// When the rows cannot be read.
-    pub fn drop_erased(&self, batch: &mut Batch) -> Result<(), StorageError> {
+    pub fn drop_erased(&self, batch: &mut EncodedBatch) -> Result<(), StorageError> {
         let state = self.state();
         let any = state.tables().any(|table| !table.rows.erased.is_empty() || !table.refused.is_empty())
             || state.snapshot.len(Of::Erased)? > 0
             || state.snapshot.len(Of::Refused)? > 0;
-        for item in batch.items.iter_mut().filter(|item| any && item.payload.is_some()) {
-            let prior = state.now(&self.blocks, |now| now.prior(item.transfer.record_id))?;
+        for place in Vec::from_iter(batch.payloads.keys().copied().filter(|_| any)) {
+            let prior = state.now(&self.blocks, |now| now.prior(batch.transfer(place).record_id))?;
             if matches!(prior, Some(Prior::Accepted { erased: true, .. } | Prior::Rejected { .. })) {
-                item.payload = None;
+                batch.payloads.remove(&place);
             }
         }
         Ok(())

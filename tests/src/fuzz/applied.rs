@@ -21,7 +21,7 @@ pub(super) fn applied(bytes: &[u8]) -> bool {
     identity::create(&home, &identity).expect("a disk that works");
     let store = Store::open(&home, &identity, store_options()).expect("a new ledger");
     let (ledger, (first, second)) = (store.ledger(), items.split_at(items.len() / 2));
-    let batch = |atomic, items: &[Item]| Batch { atomic, items: items.to_vec() };
+    let batch = |atomic, items: &[Item]| Batch { atomic, items: items.to_vec() }.into();
     let mut recorded = 0;
     for (height, batches) in (0..).zip([vec![batch(false, first)], vec![batch(true, second), batch(false, &items)]]) {
         let answers = ledger.apply_requests(1_000 + height, &batches).expect("nothing is damaged").concat();

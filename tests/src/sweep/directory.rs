@@ -172,7 +172,7 @@ fn append(index: u64) -> LogOp {
 /// Records `items`, then closes, stores and signs the table.
 fn close(store: &Store, items: Vec<Item>, closed_us: u64) {
     let ledger = store.ledger();
-    ledger.apply_requests(closed_us - 500, &[Batch { atomic: false, items }]).expect("applied");
+    ledger.apply_requests(closed_us - 500, &[Batch { atomic: false, items }.into()]).expect("applied");
     let height = ledger.open_table().height;
     let replay_from = height.to_be_bytes().to_vec();
     let closed = ledger.close(height, Closing { closed_us, raft_term: 1, raft_index: height, replay_from });

@@ -5,7 +5,7 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use bulla_client::{ANSWERS_MEDIA_TYPE, BatchAnswer, CompactAnswer, ItemAnswer, Stage};
 use bulla_ledger::{Act, RecordId, Transfer};
-use bulla_node::{Answer, Item};
+use bulla_node::{Answer, EncodedBatch};
 use bytes::{Bytes, BytesMut};
 
 use super::acts::check_count;
@@ -25,19 +25,20 @@ pub(super) async fn transfers(
     wait: Stage,
     sender: Sender,
 ) -> Result<Response, ApiError> {
-    let items = decode(app, &body)?;
-    drop(body);
-    let record_ids: Vec<RecordId> = items.iter().map(|item| item.transfer.record_id).collect();
-    let answers = submit(app, &sender.caller, atomic, items).await?;
+    let batch = check(app, atomic, body)?;
+    // Only JSON names the records. Whoever waits for a seal does not keep the body for that.
+    let record_ids: Option<Vec<RecordId>> =
+        (!wants_compact(headers)).then(|| batch.transfers().map(|transfer| transfer.record_id).collect());
+    let answers = submit(app, &sender.caller, batch).await?;
     let stage = wait_for(app, wait, &answers, sender).await;
     let status = status(wait, stage);
-    if wants_compact(headers) {
+    let Some(record_ids) = record_ids else {
         let mut bytes = BytesMut::with_capacity(answers.len() * CompactAnswer::LEN);
         for answer in &answers {
             bytes.extend_from_slice(&compact(answer).encode());
         }
         return Ok((status, [(CONTENT_TYPE, ANSWERS_MEDIA_TYPE)], bytes.freeze()).into_response());
-    }
+    };
     let results = record_ids.iter().zip(&answers).enumerate().map(|(index, (record_id, answer))| {
         match recorded(*record_id, answer, stage) {
             Ok(recorded) => ItemAnswer::Recorded(recorded),
@@ -48,30 +49,30 @@ pub(super) async fn transfers(
     Ok((status, axum::Json(answer)).into_response())
 }
 
-fn decode(app: &App, body: &[u8]) -> Result<Vec<Item>, ApiError> {
+/// The body as it is, if all in it may be asked for.
+fn check(app: &App, atomic: bool, body: Bytes) -> Result<EncodedBatch, ApiError> {
     let (requests, []) = body.as_chunks::<{ Transfer::LEN }>() else {
         let detail = format!("a body of transfers has 128 bytes for each, this one has {}", body.len());
         return Err(ApiError::request(Fault::MalformedTransfer, detail));
     };
     check_count(app, requests.len())?;
-    let mut items = Vec::with_capacity(requests.len());
+    let malformed = |error| ApiError::request(Fault::MalformedTransfer, error);
     for (index, bytes) in requests.iter().enumerate() {
-        let transfer = Transfer::decode(bytes).map_err(|error| ApiError::request(Fault::MalformedTransfer, error));
-        let transfer = transfer.and_then(refuse_notices).map_err(|error| error.at(index))?;
-        items.push(Item { transfer, payload: None });
+        let act = Transfer::decode(bytes).map(|transfer| transfer.act).map_err(malformed);
+        act.and_then(refuse_notices).map_err(|error| error.at(index))?;
     }
-    Ok(items)
+    EncodedBatch::new(atomic, body, [].into()).map_err(malformed)
 }
 
 /// Incidents are reported by servers alone, and erasures have a route of their own: who may ask for a transfer may not
 /// ask for those.
-fn refuse_notices(transfer: Transfer) -> Result<Transfer, ApiError> {
-    match transfer.act {
+fn refuse_notices(act: Act) -> Result<(), ApiError> {
+    match act {
         Act::Incident | Act::Erase => {
-            let detail = format!("an act of kind {:02x} cannot be sent as a transfer", transfer.act.code());
+            let detail = format!("an act of kind {:02x} cannot be sent as a transfer", act.code());
             Err(ApiError::request(Fault::MalformedTransfer, detail))
         }
-        _ => Ok(transfer),
+        _ => Ok(()),
     }
 }
 

@@ -11,7 +11,7 @@ use bulla_client::{
 };
 use bulla_ledger::{RecordId, Rejection};
 use bulla_node::config::LimitsSection;
-use bulla_node::{Answer, Batch, Item, SubmitError};
+use bulla_node::{Answer, Batch, EncodedBatch, Item, SubmitError};
 use serde::Deserialize;
 use uuid::Uuid;
 
@@ -219,7 +219,8 @@ async fn several(
             Err(error) => results.push(Err(error.at(index))),
         }
     }
-    let answers = submit(app, &sender.caller, atomic, items).await.map_err(|error| error.with_ids(made))?;
+    let answers = submit(app, &sender.caller, Batch { atomic, items }.into()).await;
+    let answers = answers.map_err(|error| error.with_ids(made))?;
     let stage = wait_for(app, asked.wait, &answers, sender).await;
     let results = results.into_iter().enumerate().map(|(index, result)| {
         let answered = result
@@ -241,17 +242,12 @@ async fn several(
 }
 
 /// Submits a batch; of an atomic one that was rejected, the error is that of the culprit.
-pub(super) async fn submit(
-    app: &App,
-    caller: &Caller,
-    atomic: bool,
-    items: Vec<Item>,
-) -> Result<Vec<Answer>, ApiError> {
-    if items.is_empty() {
+pub(super) async fn submit(app: &App, caller: &Caller, batch: EncodedBatch) -> Result<Vec<Answer>, ApiError> {
+    let (atomic, count) = (batch.atomic, batch.count());
+    if count == 0 {
         return Ok(Vec::new());
     }
-    let count = items.len();
-    let answers = in_time(app, app.node.submit_batch(Batch { atomic, items })).await?;
+    let answers = in_time(app, app.node.submit_batch(batch)).await?;
     assert_eq!(answers.len(), count, "a batch has one answer for each of its items");
     metrics::count(caller, &answers);
     let culprit = answers.iter().enumerate().find_map(|(index, answer)| match answer {

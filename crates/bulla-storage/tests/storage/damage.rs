@@ -105,7 +105,7 @@ fn a_call_that_meets_damage_leaves_nothing_behind() {
     let repeated = opening_items().remove(3);
     let batch = Batch { atomic: false, items: vec![new, repeated] };
     let before = (node.ledger().size(), node.ledger().open_table());
-    let applied = node.ledger().apply_requests(9_000, &[batch]);
+    let applied = node.ledger().apply_requests(9_000, &[batch.into()]);
     assert!(matches!(applied, Err(StorageError::Corrupt { .. })), "{applied:?}");
     assert_eq!((node.ledger().size(), node.ledger().open_table()), before);
     assert_eq!(node.ledger().party(party_id(9)).unwrap(), None);

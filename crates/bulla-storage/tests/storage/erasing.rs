@@ -5,7 +5,7 @@ use std::path::Path;
 
 use bulla_ledger::{RecordId, Rejection, Transfer};
 use bulla_sealing::Policy;
-use bulla_storage::{Answer, Batch, Item, Lacking, LogOp, ReceiptAnswer, ReplayPoint, StorageError};
+use bulla_storage::{Answer, Batch, EncodedBatch, Item, Lacking, LogOp, ReceiptAnswer, ReplayPoint, StorageError};
 
 use crate::catching_up::{everything, fetch, replay_point};
 use crate::node::{
@@ -205,18 +205,22 @@ fn a_retry_of_an_erased_record_is_known_by_all_but_its_payload() {
     }
 }
 
+fn encoded(items: impl Into<Vec<Item>>) -> EncodedBatch {
+    Batch { atomic: false, items: items.into() }.into()
+}
+
 #[test]
 fn what_was_erased_does_not_come_into_the_log_again() {
     let node = Node::new(1);
     node.apply(1_000, items());
     let again = with_payload(items()[3].transfer, SECRET, 3);
     let note = with_payload(Transfer::amend(record_id(9), asset_id(1), [0; 32]), "{}", 2);
-    let mut batch = Batch { atomic: false, items: vec![again.clone(), note.clone()] };
+    let mut batch = encoded([again.clone(), note.clone()]);
     node.ledger().drop_erased(&mut batch).unwrap();
-    assert_eq!(batch.items, [again.clone(), note.clone()], "nothing is erased yet");
+    assert_eq!(batch, encoded([again.clone(), note.clone()]), "nothing is erased yet");
     node.apply(2_000, vec![erase(8)]);
     node.ledger().drop_erased(&mut batch).unwrap();
-    assert_eq!(batch.items, [plain(again.transfer), note]);
+    assert_eq!(batch, encoded([plain(again.transfer), note]));
 
     // One that was on its way already asks for another shred.
     node.close_and_store(3_000);
@@ -231,18 +235,18 @@ fn what_was_refused_for_good_does_not_come_into_the_log_again() {
     let node = Node::new(1);
     node.apply(1_000, items());
     let refused = with_payload(Transfer::amend(record_id(9), asset_id(7), [0; 32]), SECRET, 3);
-    let mut batch = Batch { atomic: false, items: vec![refused.clone()] };
+    let mut batch = encoded([refused.clone()]);
     node.ledger().drop_erased(&mut batch).unwrap();
-    assert_eq!(batch.items, std::slice::from_ref(&refused), "nobody has decided on it yet");
+    assert_eq!(batch, encoded([refused.clone()]), "nobody has decided on it yet");
     let answers = node.apply(2_000, vec![refused.clone()]);
     for stored in [false, true] {
         if stored {
             node.close_and_store(3_000);
         }
-        let mut batch = Batch { atomic: false, items: vec![refused.clone()] };
+        let mut batch = encoded([refused.clone()]);
         node.ledger().drop_erased(&mut batch).unwrap();
-        assert_eq!(batch.items, [plain(refused.transfer)], "stored: {stored}");
-        assert_eq!(node.apply(4_000, batch.items), answers);
+        assert_eq!(batch, encoded([plain(refused.transfer)]), "stored: {stored}");
+        assert_eq!(node.apply(4_000, vec![plain(refused.transfer)]), answers);
     }
 }
 

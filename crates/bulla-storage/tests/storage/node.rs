@@ -71,7 +71,7 @@ impl Node {
     }
 
     pub fn apply(&self, time_us: u64, items: Vec<Item>) -> Vec<Answer> {
-        self.ledger().apply_requests(time_us, &[Batch { atomic: false, items }]).unwrap().remove(0)
+        self.ledger().apply_requests(time_us, &[Batch { atomic: false, items }.into()]).unwrap().remove(0)
     }
 
     /// Closes the open table; its Raft index is its height.

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bulla_ledger::{AssetId, Claimed, Outcome, PartyId, Payload, Record, ReferenceLedger, State, Transfer, look_up};
 use bulla_sealing::{Checkpoint, Hash, Policy, leaf_hash, state_value, subtree_root};
 use bulla_storage::{
-    Answer, AttestOutcome, Batch, CertificateAnswer, ClosedTable, Closing, Entry, Holding, ReceiptAnswer, StateAnswer,
+    Answer, AttestOutcome, Batch, CertificateAnswer, ClosedTable, Closing, EncodedBatch, Entry, Holding, ReceiptAnswer,
+    StateAnswer,
 };
 use proptest::prelude::*;
 use sha2::{Digest, Sha256};
@@ -84,6 +85,10 @@ struct World {
     closed: Vec<ReferenceLedger>,
 }
 
+fn encoded(batches: &[Batch]) -> Vec<EncodedBatch> {
+    batches.iter().cloned().map(EncodedBatch::from).collect()
+}
+
 impl World {
     fn new() -> Self {
         let node = Node::new(VOTERS);
@@ -121,7 +126,7 @@ impl World {
     }
 
     fn apply(&mut self, time_us: u64, batches: Vec<Batch>) {
-        let answers = self.node.ledger().apply_requests(time_us, &batches).unwrap();
+        let answers = self.node.ledger().apply_requests(time_us, &encoded(&batches)).unwrap();
         self.last_time_us = self.last_time_us.max(time_us);
         for (batch, answers) in batches.iter().zip(&answers) {
             let items: Vec<_> = batch.items.iter().map(|item| (item.transfer, item.payload.clone())).collect();
@@ -213,7 +218,7 @@ impl World {
         for logged in &self.log[from as usize..] {
             match logged {
                 Logged::Apply(time_us, batches, answers) => {
-                    assert_eq!(&ledger.apply_requests(*time_us, batches).unwrap(), answers);
+                    assert_eq!(&ledger.apply_requests(*time_us, &encoded(batches)).unwrap(), answers);
                 }
                 Logged::Close(closed_us, at, checkpoint) => {
                     assert_eq!(self.close_on_node(*closed_us, *at).checkpoint(), checkpoint);

@@ -21,7 +21,7 @@ fn node_with(blocks: &[u64]) -> Node {
             plain(Transfer::enroll(RecordId::from_bytes(id(1)), PartyId::from_bytes(id(2))))
         };
         let batch = Batch { atomic: true, items: (0..*records).map(enroll).collect() };
-        node.ledger().apply_requests(1_000 + height, &[batch]).unwrap();
+        node.ledger().apply_requests(1_000 + height, &[batch.into()]).unwrap();
         node.close_and_store(1_000 + height);
         if let Some(below) = height.checked_sub(1) {
             let checkpoint = node.ledger().checkpoint_from_disk(below).unwrap();
@@ -99,7 +99,7 @@ fn a_lookup_that_leads_elsewhere_is_damage_and_never_the_wrong_record() {
     assert!(node.ledger().record(id(1, 1)).unwrap().is_some());
     // The request again: neither a second time, nor with another record's answer.
     let repeated = plain(Transfer::enroll(id(0, 2), PartyId::from_bytes((2_u128 << 64 | 2).to_be_bytes())));
-    assert!(is_corrupt(node.ledger().apply_requests(9_000, &[Batch { atomic: false, items: vec![repeated] }])));
+    assert!(is_corrupt(node.ledger().apply_requests(9_000, &[Batch { atomic: false, items: vec![repeated] }.into()])));
     for leaf_index in [0, 7, 1_000_u64] {
         let value = leaf_index.to_be_bytes();
         node.reopen_after(|node| rewrite_row(node, "recorded", id(0, 2).as_bytes(), Some(&value))).unwrap();

@@ -105,7 +105,7 @@ fn a_restored_ledger_goes_on_as_the_same_tree_and_every_receipt_verifies_under_t
     assert_eq!(ledger.leaf(begins).unwrap().unwrap(), heir.genesis.encode());
     assert_eq!(heir.genesis.recovered_from.map(|from| from.size), Some(begins));
     let hand_over = Transfer::transfer(record_id(9), asset_id(1), party_id(2), party_id(1));
-    ledger.apply_requests(9_000, &[Batch { atomic: false, items: vec![plain(hand_over)] }]).unwrap();
+    ledger.apply_requests(9_000, &[Batch { atomic: false, items: vec![plain(hand_over)] }.into()]).unwrap();
     assert_eq!(seal(&store), 3);
     store.ledger().store_rest().unwrap();
     drop(store);
@@ -136,7 +136,8 @@ fn a_restoration_names_the_records_whose_erase_notices_it_left_out() {
     let (heir, data) = (heir(home.path(), 0), tempfile::tempdir().unwrap());
     identity::create(data.path(), &heir).unwrap();
     let store = restore(home.path(), data.path(), &heir).unwrap();
-    let apply = |items| store.ledger().apply_requests(9_000, &[Batch { atomic: false, items }]).unwrap().remove(0);
+    let apply =
+        |items| store.ledger().apply_requests(9_000, &[Batch { atomic: false, items }.into()]).unwrap().remove(0);
     // Who asks again has no way to know the salt of the first time.
     let retry = || apply(vec![with_payload(opening_items()[3].transfer, r#"{"name":"desk"}"#, 8)]);
     assert!(matches!(retry()[..], [Answer::Rejected { .. }]), "what was said is gone, and nothing says why");

@@ -32,7 +32,7 @@ fn node(voter: usize) -> Node {
                     plain(Transfer::enroll(RecordId::from_bytes(id(1, number)), PartyId::from_bytes(id(2, number))))
                 };
                 let batch = Batch { atomic: true, items: (0..300).map(enroll).collect() };
-                node.ledger().apply_requests(2_000, &[batch]).unwrap();
+                node.ledger().apply_requests(2_000, &[batch.into()]).unwrap();
             }
             _ => {
                 let (from, to) = if height.is_multiple_of(2) { (2, 1) } else { (1, 2) };

@@ -135,7 +135,7 @@ fn proofs_hold_across_kept_subtrees() {
             plain(Transfer::enroll(bulla_ledger::RecordId::from_bytes(id(1)), bulla_ledger::PartyId::from_bytes(id(2))))
         };
         let batch = Batch { atomic: true, items: (0..SIZES[block as usize]).map(enroll).collect() };
-        node.ledger().apply_requests(2_000, &[batch]).unwrap();
+        node.ledger().apply_requests(2_000, &[batch.into()]).unwrap();
         let closed = node.close_and_store(3_000);
         assert_eq!(&node.ledger().checkpoint_from_disk(block).unwrap(), closed.checkpoint());
         node.ledger().attest(block, &attestation(1, closed.checkpoint())).unwrap();

@@ -1,0 +1,86 @@
+//! A batch as it travels: its requests are laid out once, and stay those bytes until they are judged.
+
+use std::collections::BTreeMap;
+
+use bulla_ledger::{DecodeError, Payload, Transfer};
+use bytes::Bytes;
+
+use crate::answer::{Batch, Item};
+
+/// Requests that arrived together, each as [`Transfer::encode`] lays it out. All of them decode.
+///
+/// ```
+/// use bulla_ledger::{PartyId, RecordId, Transfer};
+/// use bulla_storage::{Batch, EncodedBatch, Item};
+///
+/// let transfer = Transfer::enroll(RecordId::from_bytes([9; 16]), PartyId::from_bytes([2; 16]));
+/// let arrived = EncodedBatch::new(false, transfer.encode().to_vec().into(), [].into())?;
+/// assert_eq!(arrived, Batch { atomic: false, items: vec![Item { transfer, payload: None }] }.into());
+/// assert!(EncodedBatch::new(false, vec![0; Transfer::LEN].into(), [].into()).is_err());
+/// # Ok::<(), bulla_ledger::DecodeError>(())
+/// ```
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EncodedBatch {
+    /// As [`Batch::atomic`].
+    pub atomic: bool,
+    requests: Bytes,
+    pub(crate) payloads: BTreeMap<usize, Payload>,
+}
+
+impl EncodedBatch {
+    /// Takes requests as they came, and payloads by the places of their requests, counted from 0. Nothing is copied.
+    ///
+    /// # Errors
+    /// Why the first request that does not decode does not.
+    ///
+    /// # Panics
+    /// When a payload is of no request.
+    pub fn new(atomic: bool, requests: Bytes, payloads: BTreeMap<usize, Payload>) -> Result<Self, DecodeError> {
+        requests.chunks(Transfer::LEN).try_for_each(|request| Transfer::decode(request).map(drop))?;
+        let batch = Self { atomic, requests, payloads };
+        assert!(batch.payloads.keys().all(|place| *place < batch.count()), "each payload is of a request");
+        Ok(batch)
+    }
+
+    /// How many requests it has.
+    pub fn count(&self) -> usize {
+        self.requests.len() / Transfer::LEN
+    }
+
+    /// The bytes of all requests, [`Transfer::LEN`] for each.
+    pub fn requests(&self) -> &[u8] {
+        &self.requests
+    }
+
+    /// All requests, in order.
+    #[inline]
+    pub fn transfers(&self) -> impl Iterator<Item = Transfer> {
+        self.requests.as_chunks().0.iter().map(decoded)
+    }
+
+    /// The payloads that travel with it, by the places of their requests.
+    pub fn payloads(&self) -> &BTreeMap<usize, Payload> {
+        &self.payloads
+    }
+
+    /// The request at a place below the count.
+    pub(crate) fn transfer(&self, place: usize) -> Transfer {
+        decoded(&self.requests.as_chunks().0[place])
+    }
+}
+
+impl From<Batch> for EncodedBatch {
+    fn from(Batch { atomic, items }: Batch) -> Self {
+        let (mut requests, mut payloads) = (Vec::with_capacity(items.len() * Transfer::LEN), BTreeMap::new());
+        for (place, Item { transfer, payload }) in items.into_iter().enumerate() {
+            requests.extend_from_slice(&transfer.encode());
+            payloads.extend(payload.map(|payload| (place, payload)));
+        }
+        Self { atomic, requests: requests.into(), payloads }
+    }
+}
+
+#[inline(always)]
+fn decoded(request: &[u8; Transfer::LEN]) -> Transfer {
+    Transfer::decode(request).expect("it decoded when the batch was made")
+}

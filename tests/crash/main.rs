@@ -2,6 +2,7 @@
 
 mod every_way;
 mod faults;
+mod pages;
 mod power_cut;
 mod run;
 mod server;

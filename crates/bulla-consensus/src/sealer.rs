@@ -229,6 +229,7 @@ fn sign(
         return Err(NotSigned::NotNow(why));
     }
     let checkpoint = store.ledger().checkpoint_from_disk(height).map_err(|error| not_now(&error))?;
+    store.ledger().forget_pages_if_long(height);
     if is_guarded {
         store.guard().record(height, checkpoint.size, checkpoint.root).map_err(|error| match error {
             GuardError::Storage(error @ StorageError::Io { .. }) => NotSigned::DiskFailed(error),

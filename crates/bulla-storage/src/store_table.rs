@@ -16,6 +16,7 @@ use crate::ledger::Ledger;
 use crate::manifest::{ManifestRow, put_durable};
 use crate::refused::Refused;
 use crate::run::Run;
+use crate::scrub::forget_pages;
 use crate::seal_rows::put_seal_changes;
 use crate::states::changed;
 use crate::stored::{PriorRow, Stored, subtree_key};
@@ -117,6 +118,14 @@ impl Ledger {
         self.blocks.watched(height, self.read_tree(height))
     }
 
+    /// Has the operating system forget the pages of a stored block, if it is a long one. Those come faster than any memory holds
+    /// them, and so the next one is written to the same pages: see decision 70. Whoever reads it asks the disk.
+    pub fn forget_pages_if_long(&self, height: u64) {
+        if self.blocks.file(height).is_ok_and(|file| file.bytes() >= LONG_BLOCK_BYTES) {
+            forget_pages(&self.directory.block(height));
+        }
+    }
+
     fn read_tree(&self, height: u64) -> Result<Checkpoint, StorageError> {
         let snapshot = Arc::clone(&self.state().snapshot);
         let row =
@@ -209,3 +218,6 @@ pub(crate) fn prior_rows(table: &RecordTable) -> impl Iterator<Item = (RecordId,
         (*record_id, row)
     })
 }
+
+/// Some 10,000 records. A table is open for a second, so blocks of this length are 180 GB a day or more.
+const LONG_BLOCK_BYTES: u64 = 2 << 20;

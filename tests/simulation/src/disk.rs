@@ -77,6 +77,8 @@ struct State {
     done: Vec<Done>,
     /// If somebody wants to know.
     uses: Option<Vec<(FileNumber, Use)>>,
+    /// The file that memory was last told to drop.
+    dropped: Option<PathBuf>,
     trouble: Option<Trouble>,
     lie: Option<Lie>,
     /// How many changes were asked for since there is trouble.
@@ -91,7 +93,17 @@ impl MemoryDisk {
     /// A disk with this on it.
     pub fn new(contents: Contents) -> Self {
         let (done, trouble, lie, asked, failed, chance) = (Vec::new(), None, None, 0, None, Chance::new(0));
-        Self(Arc::new(Mutex::new(State { contents, done, uses: None, trouble, lie, asked, failed, chance })))
+        Self(Arc::new(Mutex::new(State {
+            contents,
+            done,
+            uses: None,
+            dropped: None,
+            trouble,
+            lie,
+            asked,
+            failed,
+            chance,
+        })))
     }
 
     /// A path on this disk.
@@ -129,6 +141,11 @@ impl MemoryDisk {
     /// Whether the power has failed.
     pub fn has_no_power(&self) -> bool {
         self.state().powered().is_err()
+    }
+
+    /// The file that memory was last told to drop.
+    pub fn dropped(&self) -> Option<PathBuf> {
+        self.state().dropped.clone()
     }
 
     /// What could not be changed, if anything ever could not: the first path.
@@ -309,6 +326,7 @@ impl Disk for MemoryDisk {
         let mut state = self.state();
         let file = state.file(path)?;
         state.contents.drop_cached(file);
+        state.dropped = Some(path.to_owned());
         Ok(())
     }
 

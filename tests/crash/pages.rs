@@ -16,7 +16,7 @@ fn a_long_block_leaves_memory_and_a_short_one_stays() {
     identity::create(&home, &identity).unwrap();
     let store = Store::open(&home, &identity, store_options()).unwrap();
     let ledger = store.ledger();
-    for (height, numbers, is_long) in [(0, 1..9_000, false), (1, 9_000..19_000, true)] {
+    for (height, numbers, is_long) in [(0, 1..18_000, false), (1, 18_000..38_000, true)] {
         let items = numbers.map(|number| plain(Transfer::enroll(record_id(0, number), party(number)))).collect();
         ledger.apply_requests(1, &[Batch { atomic: false, items }.into()]).unwrap();
         let closing = Closing { closed_us: 1, raft_term: 1, raft_index: height + 1, replay_from: Vec::new() };

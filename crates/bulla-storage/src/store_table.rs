@@ -219,5 +219,5 @@ pub(crate) fn prior_rows(table: &RecordTable) -> impl Iterator<Item = (RecordId,
     })
 }
 
-/// Some 10,000 records. A table is open for a second, so blocks of this length are 180 GB a day or more.
-const LONG_BLOCK_BYTES: u64 = 2 << 20;
+/// Some 20,000 records: more than a table has while sealing keeps up, unless its batches are long (decision 53).
+const LONG_BLOCK_BYTES: u64 = 4 << 20;

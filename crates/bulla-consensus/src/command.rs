@@ -135,9 +135,9 @@ pub(crate) fn check_known(bytes: &Bytes) -> Result<(), WireError> {
     let HeadStart::Requests { batches, .. } = wire::decode_prefix(WHAT, bytes)?.0 else {
         return read(bytes).map(drop);
     };
-    let count = batches.iter().map(|head| head.items as usize).sum();
-    let requests = bytes.rchunks_exact(Transfer::LEN).take(count);
-    requests.map(Transfer::decode).try_for_each(|read| read.map(drop)).map_err(|error| WireError::new(WHAT, error))
+    let count: usize = batches.iter().map(|head| head.items as usize).sum();
+    let requests = bytes.slice(bytes.len().saturating_sub(count.saturating_mul(Transfer::LEN))..);
+    EncodedBatch::new(false, requests, [].into()).map(drop).map_err(|error| WireError::new(WHAT, error))
 }
 
 /// Whether a payload comes with the command, or nobody can tell.

@@ -149,7 +149,8 @@ impl StateMachine {
     }
 
     fn report_incidents(&self, batches: &[EncodedBatch], answers: &[Vec<Answer>]) {
-        let requests = batches.iter().zip(answers).flat_map(|(batch, answers)| batch.transfers().zip(answers));
+        let batches = batches.iter().zip(answers).filter(|(batch, _)| batch.has_incidents());
+        let requests = batches.flat_map(|(batch, answers)| batch.transfers().zip(answers));
         for (transfer, answer) in requests.filter(|(transfer, _)| transfer.act == Act::Incident) {
             if let Answer::Recorded { leaf_index, repeated: false, .. } = *answer {
                 let (record_id, closed) = (transfer.record_id, transfer.subject());

@@ -1,5 +1,7 @@
 //! Bodies of encoded transfers: parsed by position, answered in as few bytes when that is accepted.
 
+use std::error::Error;
+
 use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
@@ -56,21 +58,16 @@ fn check(app: &App, atomic: bool, body: Bytes) -> Result<EncodedBatch, ApiError>
         return Err(ApiError::request(Fault::MalformedTransfer, detail));
     };
     check_count(app, requests.len())?;
-    let malformed = |error| ApiError::request(Fault::MalformedTransfer, error);
-    for (index, bytes) in requests.iter().enumerate() {
-        let act = Transfer::decode(bytes).map(|transfer| transfer.act).map_err(malformed);
-        act.and_then(refuse_notices).map_err(|error| error.at(index))?;
-    }
-    EncodedBatch::new(atomic, body, [].into()).map_err(malformed)
+    EncodedBatch::admit(atomic, body, [].into(), refuse_notices)
+        .map_err(|(index, error)| ApiError::request(Fault::MalformedTransfer, error).at(index))
 }
 
 /// Incidents are reported by servers alone, and erasures have a route of their own: who may ask for a transfer may not
 /// ask for those.
-fn refuse_notices(act: Act) -> Result<(), ApiError> {
+fn refuse_notices(act: Act) -> Result<(), Box<dyn Error>> {
     match act {
         Act::Incident | Act::Erase => {
-            let detail = format!("an act of kind {:02x} cannot be sent as a transfer", act.code());
-            Err(ApiError::request(Fault::MalformedTransfer, detail))
+            Err(format!("an act of kind {:02x} cannot be sent as a transfer", act.code()).into())
         }
         _ => Ok(()),
     }

@@ -30,5 +30,17 @@ async fn a_full_queue_is_shown_and_refuses_for_the_time_being_and_then_has_room_
     }
 }
 
+#[tokio::test]
+async fn a_server_with_as_many_states_as_it_may_have_shows_that_and_says_what_to_do() {
+    let server = TestServer::start_with(|options| options.storage.states_max = 1).await;
+    server.furnish().await;
+    server.post("/v1/parties?wait=sealed", &json!({"party": "anybody"})).await.recorded();
+    let another = json!({"record_id": record_id(), "asset": "tag:another", "class": "laptops", "owner": "anybody"});
+    let problem = server.post("/v1/assets", &another).await.refused(507, "memory_full");
+    assert!(problem.detail.contains("raises `states_max`"), "{problem:?}");
+    let metrics = server.get("/metrics").await;
+    assert!(metrics.text().contains("bulla_states{node=\"1\"} "), "{}", metrics.text());
+}
+
 /// The least that it can be.
 const QUEUE_BYTES: u32 = 65_792;

@@ -86,6 +86,7 @@ pub(crate) fn settings(node_id: NodeId, voters: NodeId) -> Settings {
         batch_records_max: 1_000,
         batch_bytes_max: 1 << 20,
         queue_bytes_max: 1 << 20,
+        states_max: u64::MAX,
         submit_ms_max: 1_000,
         heartbeat_ms: 1_000,
         election_ms_min: 600_000,

@@ -30,6 +30,8 @@ pub struct Settings {
     pub batch_bytes_max: usize,
     /// The most bytes that wait to be recorded.
     pub queue_bytes_max: usize,
+    /// With so many unique assets and positions, no request is taken that would add one.
+    pub states_max: u64,
     /// How long a submission is tried before it is given up, in milliseconds.
     pub submit_ms_max: u64,
     /// Milliseconds between heartbeats.

@@ -24,10 +24,14 @@ impl Consensus {
     /// # Errors
     /// See [`SubmitError`]. All may be tried again with the same record ids.
     pub async fn submit(&self, batch: impl Into<EncodedBatch>) -> Result<Vec<Answer>, SubmitError> {
-        let batch = batch.into();
-        self.check_size(&batch)?;
+        let batch: Arc<[EncodedBatch; 1]> = Arc::new([batch.into()]);
+        self.check_size(&batch[0])?;
         let (began, limit) = (Instant::now(), Duration::from_millis(self.engine.settings.submit_ms_max));
-        let decided = timeout_at(began + limit, self.submit_until_decided(Arc::new([batch]))).await;
+        let decided = async {
+            self.check_states(&batch).await?;
+            self.submit_until_decided(batch).await
+        };
+        let decided = timeout_at(began + limit, decided).await;
         let answers = decided.unwrap_or_else(|_late| Err(SubmitError::Unavailable { leader: self.engine.leader() }))?;
         // Only half of the limit: whoever waits no longer than all of it is to get the answer, which is known.
         self.engine.until_shown(&answers, (began + limit / 2).min(Instant::now() + SHOWN_WITHIN)).await;
@@ -106,6 +110,24 @@ impl Consensus {
     /// Bytes of the requests that wait here, whoever is to record them.
     pub fn queue_bytes(&self) -> usize {
         self.engine.settings.queue_bytes_max.min(Semaphore::MAX_PERMITS) - self.room.available_permits()
+    }
+
+    /// All servers have the same states in memory, so they would run out of it together, and again at every start.
+    async fn check_states(&self, batch: &Arc<[EncodedBatch; 1]>) -> Result<(), SubmitError> {
+        let states_max = self.engine.settings.states_max;
+        if self.engine.store.ledger().state_count() < states_max {
+            return Ok(());
+        }
+        let (store, batch) = (self.engine.store.clone(), batch.clone());
+        match self.engine.settings.workers.run(move || store.ledger().may_add_states(&batch[0])).await {
+            Ok(Ok(false)) => Ok(()),
+            Ok(Ok(true)) => Err(SubmitError::MemoryFull { states_max }),
+            Ok(Err(error)) => {
+                tracing::warn!(%error, "whether a batch would add assets or positions is not known");
+                Ok(())
+            }
+            Err(_ended) => Err(SubmitError::Stopped),
+        }
     }
 
     fn check_size(&self, batch: &EncodedBatch) -> Result<(), SubmitError> {

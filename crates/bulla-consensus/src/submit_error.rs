@@ -8,7 +8,8 @@ use crate::transport::NodeId;
 /// The batch may be recorded all the same where [`SubmitError::may_be_recorded`] says so. So it is sent again with the same
 /// record ids, and does not take effect twice: here, after a pause, when it was [`Unavailable`](SubmitError::Unavailable),
 /// [`Overloaded`](SubmitError::Overloaded) or [`DiskFull`](SubmitError::DiskFull); at another server when this one has
-/// [`Stopped`](SubmitError::Stopped) or is [`Quarantined`](SubmitError::Quarantined); and in parts when it was too large.
+/// [`Stopped`](SubmitError::Stopped) or is [`Quarantined`](SubmitError::Quarantined); in parts when it was too large;
+/// and without what is new when it was [`MemoryFull`](SubmitError::MemoryFull).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
     /// No leader with a majority answered in time.
@@ -25,6 +26,15 @@ pub enum SubmitError {
         "the disks of most servers are nearly full, and what is recorded must still find room; free some space, then send it again"
     )]
     DiskFull,
+    /// The batch would add a unique asset or a position, and this node has as many of them in memory as it may.
+    #[error(
+        "this would add an asset or a position, and the server is to hold no more than {states_max}; those that are there can \
+         be moved; for more, its operator sees to memory on all servers and raises `states_max`"
+    )]
+    MemoryFull {
+        /// Unique assets and positions allowed.
+        states_max: u64,
+    },
     /// The batch has more requests than are allowed.
     #[error("a batch holds at most {records_max} requests, this one has {records}; send it in parts")]
     TooManyRecords {

@@ -26,7 +26,7 @@ pub struct NodeOptions {
     pub limits: LimitsSection,
     /// Times and sizes of Raft.
     pub raft: RaftSection,
-    /// Memory for pages and the log, 1 GiB and 64 MiB unless it says otherwise; and how much of the disk is left free.
+    /// Memory for pages and the log, 1 GiB and 64 MiB unless it says otherwise; how many states memory is to hold; and how much of the disk is left free.
     pub storage: StorageSection,
     /// How fast and how often everything stored is read again.
     pub scrub: ScrubSection,
@@ -93,6 +93,7 @@ impl NodeOptions {
             batch_records_max: self.limits.batch_records_max as usize,
             batch_bytes_max: self.limits.batch_bytes_max as usize,
             queue_bytes_max: self.limits.queue_bytes_max as usize,
+            states_max: self.storage.states_max,
             submit_ms_max: u64::from(self.limits.request_ms_max),
             heartbeat_ms: u64::from(self.raft.heartbeat_ms),
             election_ms_min: u64::from(self.raft.election_ms_min),

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use redb::Database;
@@ -54,6 +55,8 @@ pub struct Ledger {
     state: RwLock<State>,
     /// Taken before `state`, also by whoever changes the open table: one that closes is not to change any more.
     states: RwLock<States>,
+    /// How many those are, for who must not wait while they are hashed.
+    pub(crate) state_count: AtomicU32,
     /// What recording knows without reading. Taken between `states` and `state`.
     recent: Mutex<Recent>,
     /// Heights of the blocks for which it must be known what was so then, also when later ones are sealed.
@@ -116,6 +119,7 @@ impl Ledger {
             rehearsed: Mutex::default(),
             writer: Mutex::new(database),
             state: RwLock::new(state),
+            state_count: AtomicU32::new(states.now.size()),
             states: RwLock::new(states),
             recent: Mutex::default(),
             states_kept: Mutex::default(),
@@ -163,6 +167,7 @@ impl Ledger {
         let mut recent = self.recent();
         let mut state = self.state_mut();
         (*state, *states, *recent) = (loaded, loaded_states, Recent::default());
+        self.state_count.store(states.now.size(), Ordering::Relaxed);
         self.set_charter(Arc::new(charter));
         Ok(())
     }

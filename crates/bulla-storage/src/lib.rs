@@ -40,6 +40,7 @@ mod flipped;
 mod fold;
 mod free_pages;
 mod gap;
+mod growth;
 mod guard;
 mod guard_corrections;
 pub mod identity;

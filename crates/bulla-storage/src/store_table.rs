@@ -1,6 +1,7 @@
 //! Closing and storing: the open table gets its header, then becomes a block file and rows.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bulla_ledger::{NO_LEAF, RecordId};
 use bulla_sealing::{Checkpoint, Hash, Header};
@@ -39,6 +40,7 @@ impl Ledger {
         };
         let kept = self.states_kept().clone();
         let state_root = states.close(height, &changes, &kept);
+        self.state_count.store(states.now.size(), Ordering::Relaxed);
         let mut state = self.state_mut();
         let state = &mut *state;
         let Closing { closed_us, raft_term, raft_index, replay_from } = closing;

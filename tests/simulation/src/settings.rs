@@ -17,6 +17,7 @@ pub fn settings(node_id: NodeId, servers: u64, clock: Clock, workers: Workers) -
         batch_records_max: 100,
         batch_bytes_max: 1 << 16,
         queue_bytes_max: 1 << 18,
+        states_max: u64::MAX,
         submit_ms_max: 5_000,
         heartbeat_ms: 200,
         election_ms_min: 1_000,

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use bulla_client::{Client, ClusterView};
+use bulla_node::config::ClusterConfig;
 use bulla_sealing::Policy;
 use clap::Args;
 use serde_json::{Value, json};
@@ -132,7 +133,8 @@ impl Bench {
             return self.measure_running(servers, printer).await;
         }
         let purpose = Purpose { name: "bench", servers: self.nodes.into(), keep: self.keep };
-        scratch::run(purpose, printer, |_| {}, async |cluster, telling| self.measure(cluster, telling).await).await
+        let set = |config: &mut ClusterConfig| config.storage.states_max = self.assets + self.parties;
+        scratch::run(purpose, printer, set, async |cluster, telling| self.measure(cluster, telling).await).await
     }
 
     /// Requests with transfers.

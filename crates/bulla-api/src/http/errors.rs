@@ -374,6 +374,7 @@ fn submit(error: &SubmitError) -> (StatusCode, &'static str, bool) {
         SubmitError::Unavailable { .. } => (StatusCode::SERVICE_UNAVAILABLE, "unavailable", true),
         SubmitError::Overloaded => (StatusCode::TOO_MANY_REQUESTS, "overloaded", true),
         SubmitError::DiskFull => (StatusCode::INSUFFICIENT_STORAGE, "disk_full", true),
+        SubmitError::MemoryFull { .. } => (StatusCode::INSUFFICIENT_STORAGE, "memory_full", true),
         SubmitError::Quarantined => quarantined(),
         SubmitError::Stopped => (StatusCode::SERVICE_UNAVAILABLE, "stopped", true),
         SubmitError::TooManyRecords { .. } => too_many_transfers(),

@@ -121,6 +121,8 @@ async fn measure(app: &App) {
         ("bulla_recorded_size", status.recorded_size as f64),
         ("bulla_sealed_height", status.sealed_height.map_or(-1.0, |height| height as f64)),
         ("bulla_open_table_records", app.node.ledger().open_table().records as f64),
+        ("bulla_states", app.node.ledger().state_count() as f64),
+        ("bulla_states_max", app.node.options().storage.states_max as f64),
         ("bulla_unsealed_tables", status.unsealed_tables as f64),
         ("bulla_oldest_unsealed_seconds", oldest.as_secs_f64()),
         ("bulla_leader", f64::from(u8::from(status.leader == Some(status.node_id)))),
@@ -236,6 +238,8 @@ fn describe() {
     describe_gauge!("bulla_recorded_size", "leaves recorded, headers included");
     describe_gauge!("bulla_sealed_height", "height of the newest sealed block; -1 before the first");
     describe_gauge!("bulla_open_table_records", "records in the open table");
+    describe_gauge!("bulla_states", "unique assets and positions in memory, as of the last closed table");
+    describe_gauge!("bulla_states_max", "with so many, requests that would add one are refused");
     describe_gauge!("bulla_unsealed_tables", "closed tables that wait for signatures");
     describe_gauge!(
         "bulla_oldest_unsealed_seconds",

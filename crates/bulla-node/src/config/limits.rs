@@ -24,7 +24,7 @@ fn bounds(file: &ClusterFile, findings: &mut Findings) {
     let ClusterFile { seal, limits, raft, storage, scrub, .. } = file;
     let records = u64::from(SealSection::RECORDS_MAX);
     let batch = u64::from(LimitsSection::BATCH_RECORDS_MAX);
-    let bounds: [(&str, u64, u64, u64); 30] = [
+    let bounds: [(&str, u64, u64, u64); 31] = [
         // setting                      value                              from                   to
         ("seal.records_max",            seal.records_max.into(),           1,                     records),
         ("seal.bytes_max",              seal.bytes_max.into(),             LARGEST_REQUEST_BYTES, GIB),
@@ -52,6 +52,7 @@ fn bounds(file: &ClusterFile, findings: &mut Findings) {
         ("raft.snapshot_ms_max",        raft.snapshot_ms_max.into(),       1_000,                 DAY_MS),
         ("storage.ledger_cache_bytes",  storage.ledger_cache_bytes,        MIB,                   TIB),
         ("storage.log_cache_bytes",     storage.log_cache_bytes,           MIB,                   TIB),
+        ("storage.states_max",          storage.states_max,                1,                     1_000_000_000),
         ("storage.disk_reserve_bytes",  storage.disk_reserve_bytes,        MIB,                   1024 * TIB),
         ("storage.erase_ms_max",        storage.erase_ms_max,              1_000,                 30 * DAY_MS),
         ("scrub.bytes_per_s_max",       scrub.bytes_per_s_max,             0,                     TIB),

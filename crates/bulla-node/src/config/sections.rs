@@ -103,6 +103,8 @@ pub struct StorageSection {
     pub ledger_cache_bytes: u64,
     /// Bytes of memory for the newest entries of the Raft log, to replicate and apply them without reading the disk.
     pub log_cache_bytes: u64,
+    /// Unique assets and positions, which are all in memory: with so many, requests that would add one are refused (507).
+    pub states_max: u64,
     /// Bytes of disk kept free: with less on most servers, writes are refused (507) and reads go on.
     pub disk_reserve_bytes: u64,
     /// How long the bytes of an erased payload may stay on the disk, milliseconds from when its notice is stored.
@@ -213,6 +215,7 @@ impl Default for StorageSection {
         StorageSection {
             ledger_cache_bytes: 1_073_741_824,
             log_cache_bytes: 67_108_864,
+            states_max: 10_000_000,
             disk_reserve_bytes: 268_435_456,
             erase_ms_max: 3_600_000,
         }

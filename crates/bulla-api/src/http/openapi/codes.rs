@@ -72,12 +72,13 @@ fn comment(fault: &Fault) -> String {
 }
 
 /// What neither the ledger nor the request is to blame for: a cause for each code, and what it means.
-fn failures() -> [(Cause, &'static str); 17] {
+fn failures() -> [(Cause, &'static str); 18] {
     let (name, what, detail) = (String::new, String::new(), String::new());
     [
         (Cause::Submit(SubmitError::Unavailable { leader: None }), "no majority answered in time; it may be recorded"),
         (Cause::Submit(SubmitError::TooManyBytes { bytes: 0, bytes_max: 0 }), "the batch has too many bytes; split it"),
         (Cause::Submit(SubmitError::DiskFull), "a server's disk is full, or nearly so"),
+        (Cause::Submit(SubmitError::MemoryFull { states_max: 0 }), "the server takes no more assets or positions"),
         (Cause::Submit(SubmitError::Stopped), "the server stops; ask another one"),
         (Cause::HandOver(HandOverError::Silent { name: name() }), "the server is silent, behind or without a vote"),
         (Cause::HandOver(HandOverError::NotTakenOver { name: name() }), "the server did not take over in time"),

@@ -146,6 +146,7 @@ impl Consensus {
             leaders: watch::Sender::new(None),
             notices,
             pulling: Default::default(),
+            looking_for_states: Default::default(),
             sides_sent: Default::default(),
             quarantine,
             told: Default::default(),

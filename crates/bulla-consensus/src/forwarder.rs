@@ -54,6 +54,7 @@ async fn ask(engine: &Engine, submissions: &[Submission]) -> Decision {
         }
         Ok((Reply::Overloaded, _)) => Err(Undecided::Overloaded),
         Ok((Reply::DiskFull, _)) => Err(Undecided::DiskFull),
+        Ok((Reply::MemoryFull { states_max }, _)) => Err(Undecided::MemoryFull { states_max }),
         Ok((other, _)) => {
             tracing::warn!(leader, ?other, "the leader answered something else");
             Err(Undecided::TryAgain)

@@ -163,6 +163,10 @@ pub(crate) enum Reply {
     LogLength(u64),
     About(About),
     Run(Vec<Vec<u8>>),
+    /// It would add a state, and the leader has as many as it may.
+    MemoryFull {
+        states_max: u64,
+    },
 }
 
 /// openraft's answer to AppendEntries.

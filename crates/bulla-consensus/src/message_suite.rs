@@ -101,6 +101,7 @@ fn replies() -> Vec<Reply> {
         Reply::LogLength(43),
         Reply::About(About { release: "1.2.3".into(), time_us: 5, has_room: true }),
         Reply::Run(vec![vec![1, 2], vec![3]]),
+        Reply::MemoryFull { states_max: 9 },
     ]
 }
 

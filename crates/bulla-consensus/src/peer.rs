@@ -142,6 +142,7 @@ impl Consensus {
                     Ok(None) => Ok(Reply::NotLeader { leader: self.engine.leader() }),
                     Err(SubmitError::Overloaded) => Ok(Reply::Overloaded),
                     Err(SubmitError::DiskFull) => Ok(Reply::DiskFull),
+                    Err(SubmitError::MemoryFull { states_max }) => Ok(Reply::MemoryFull { states_max }),
                     Err(error) => Err(told(error)),
                 }
             }

@@ -2,14 +2,17 @@
 
 use std::sync::atomic::Ordering;
 
-use bulla_storage::Answer;
+use bulla_ledger::{AssetId, ClassId, PartyId, RecordId, Transfer};
+use bulla_storage::{Answer, Batch, Item};
 use futures::future::{join_all, try_join_all};
+use uuid::Uuid;
 
 use crate::consensus::Consensus;
 use crate::incident::{IncidentReport, NOTICES_MAX};
 use crate::local::LocalNetwork;
+use crate::settings::Settings;
 use crate::submit_error::SubmitError;
-use crate::trio::{Server, enroll, enroll_all, settled, start_all};
+use crate::trio::{Server, enroll, enroll_all, settled, start_all, start_all_as, until};
 
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_nobody_hears_tells_of_the_entries_that_wait() {
@@ -56,6 +59,22 @@ async fn reports_of_incidents_that_nobody_records_are_counted_and_do_not_pile_up
         assert_eq!(node.engine.log_load().unrecorded_incidents, number.min(NOTICES_MAX));
         node.report_incident(IncidentReport::over("planted", "node-1", &number.to_be_bytes(), String::new()));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_at_its_bound_takes_no_new_state_through_a_follower_that_sees_none() {
+    let only_the_first = |settings: &mut Settings| settings.states_max = settings.node_id - 1;
+    let (servers, leader) = start_all_as(None, &LocalNetwork::default(), 400, only_the_first).await;
+    let follower = &servers[1].node;
+    settled(&servers[0].node).await;
+    servers[leader as usize - 1].node.transfer_leader(1).await.unwrap();
+    until("the first leads", || follower.engine.leader() == Some(1)).await;
+    let [record, asset, class, party] = [1, 2, 3, 4].map(Uuid::from_u128);
+    let transfer = Transfer::register(RecordId(record), AssetId(asset), ClassId(class), PartyId(party));
+    let refused = follower.submit(Batch { atomic: false, items: vec![Item { transfer, payload: None }] }).await;
+    assert_eq!(refused, Err(SubmitError::MemoryFull { states_max: 0 }));
+    enroll(follower, 5).await.unwrap();
+    assert_eq!(servers[0].node.queue_bytes(), 0);
 }
 
 /// Three servers at rest, the leader first.

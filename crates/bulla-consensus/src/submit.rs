@@ -24,14 +24,10 @@ impl Consensus {
     /// # Errors
     /// See [`SubmitError`]. All may be tried again with the same record ids.
     pub async fn submit(&self, batch: impl Into<EncodedBatch>) -> Result<Vec<Answer>, SubmitError> {
-        let batch: Arc<[EncodedBatch; 1]> = Arc::new([batch.into()]);
-        self.check_size(&batch[0])?;
+        let batch = batch.into();
+        self.check_size(&batch)?;
         let (began, limit) = (Instant::now(), Duration::from_millis(self.engine.settings.submit_ms_max));
-        let decided = async {
-            self.check_states(&batch).await?;
-            self.submit_until_decided(batch).await
-        };
-        let decided = timeout_at(began + limit, decided).await;
+        let decided = timeout_at(began + limit, self.submit_until_decided(Arc::new([batch]))).await;
         let answers = decided.unwrap_or_else(|_late| Err(SubmitError::Unavailable { leader: self.engine.leader() }))?;
         // Only half of the limit: whoever waits no longer than all of it is to get the answer, which is known.
         self.engine.until_shown(&answers, (began + limit / 2).min(Instant::now() + SHOWN_WITHIN)).await;
@@ -55,7 +51,7 @@ impl Consensus {
                 Ok(Some(mut answers)) => return Ok(answers.pop().expect("one batch has one list of answers")),
                 Ok(None) => sleep(NO_LEADER).await,
                 // That it is refused now does not say what became of it before.
-                Err(SubmitError::Overloaded | SubmitError::DiskFull) if is_tried => {
+                Err(SubmitError::Overloaded | SubmitError::DiskFull | SubmitError::MemoryFull { .. }) if is_tried => {
                     return Err(SubmitError::Unavailable { leader });
                 }
                 Err(error) => return Err(error),
@@ -96,6 +92,7 @@ impl Consensus {
             return Err(SubmitError::Overloaded);
         }
         let room = self.room.clone().try_acquire_many_owned(bytes as u32).map_err(|_| SubmitError::Overloaded)?;
+        self.check_states(&batches).await?;
         let (answer, answered) = oneshot::channel();
         queue.send(Submission { batches, bytes, is_short, answer, _room: room }).map_err(|_| SubmitError::Stopped)?;
         match answered.await {
@@ -103,6 +100,7 @@ impl Consensus {
             Ok(Err(Undecided::TryAgain)) => Ok(None),
             Ok(Err(Undecided::Overloaded)) => Err(SubmitError::Overloaded),
             Ok(Err(Undecided::DiskFull)) => Err(SubmitError::DiskFull),
+            Ok(Err(Undecided::MemoryFull { states_max })) => Err(SubmitError::MemoryFull { states_max }),
             Err(_stopped) => Err(SubmitError::Stopped),
         }
     }
@@ -112,20 +110,23 @@ impl Consensus {
         self.engine.settings.queue_bytes_max.min(Semaphore::MAX_PERMITS) - self.room.available_permits()
     }
 
-    /// All servers have the same states in memory, so they would run out of it together, and again at every start.
-    async fn check_states(&self, batch: &Arc<[EncodedBatch; 1]>) -> Result<(), SubmitError> {
+    /// All servers have the same states in memory, so they would run out of it together, and again at every start. The leader
+    /// looks because a follower may be behind; a follower, because what it passes on together is refused together.
+    async fn check_states(&self, batches: &Arc<[EncodedBatch]>) -> Result<(), SubmitError> {
         let states_max = self.engine.settings.states_max;
         if self.engine.store.ledger().state_count() < states_max {
             return Ok(());
         }
-        let (store, batch) = (self.engine.store.clone(), batch.clone());
-        match self.engine.settings.workers.run(move || store.ledger().may_add_states(&batch[0])).await {
-            Ok(Ok(false)) => Ok(()),
-            Ok(Ok(true)) => Err(SubmitError::MemoryFull { states_max }),
-            Ok(Err(error)) => {
-                tracing::warn!(%error, "whether a batch would add assets or positions is not known");
-                Ok(())
-            }
+        let (store, batches) = (self.engine.store.clone(), batches.clone());
+        let alone = self.engine.looking_for_states.clone().lock_owned().await;
+        let may_add = self.engine.settings.workers.run(move || {
+            let _alone = alone;
+            // What cannot be read here, applying cannot read either, and knows what to do about it.
+            batches.iter().any(|batch| store.ledger().may_add_states(batch).unwrap_or(false))
+        });
+        match may_add.await {
+            Ok(false) => Ok(()),
+            Ok(true) => Err(SubmitError::MemoryFull { states_max }),
             Err(_ended) => Err(SubmitError::Stopped),
         }
     }

@@ -26,7 +26,7 @@ pub enum SubmitError {
         "the disks of most servers are nearly full, and what is recorded must still find room; free some space, then send it again"
     )]
     DiskFull,
-    /// The batch would add a unique asset or a position, and this node has as many of them in memory as it may.
+    /// The batch would add a unique asset or a position, and this node or the leader has as many in memory as it may.
     #[error(
         "this would add an asset or a position, and the server is to hold no more than {states_max}; those that are there can \
          be moved; for more, its operator sees to memory on all servers and raises `states_max`"

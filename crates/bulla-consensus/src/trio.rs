@@ -16,6 +16,7 @@ use crate::blocks_suite::settings;
 use crate::consensus::Consensus;
 use crate::local::LocalNetwork;
 use crate::planted::Bug;
+use crate::settings::Settings;
 use crate::submit_error::SubmitError;
 use crate::transport::NodeId;
 use crate::workers::Workers;
@@ -40,15 +41,31 @@ pub(crate) async fn start_all_with(
     network: &LocalNetwork,
     election_ms_min: u64,
 ) -> (Vec<Server>, NodeId) {
+    start_all_as(bug, network, election_ms_min, |_| {}).await
+}
+
+/// The same, and each server's settings are `set` as well.
+pub(crate) async fn start_all_as(
+    bug: Option<Bug>,
+    network: &LocalNetwork,
+    election_ms_min: u64,
+    set: fn(&mut Settings),
+) -> (Vec<Server>, NodeId) {
     let mut servers = Vec::new();
     for node_id in 1..=SERVERS {
-        servers.push(start(node_id, bug, network, election_ms_min).await);
+        servers.push(start(node_id, bug, network, election_ms_min, set).await);
     }
     let leader = servers[0].node.wait_leader(MINUTE).await.expect("a leader");
     (servers, leader)
 }
 
-async fn start(node_id: NodeId, bug: Option<Bug>, network: &LocalNetwork, election_ms_min: u64) -> Server {
+async fn start(
+    node_id: NodeId,
+    bug: Option<Bug>,
+    network: &LocalNetwork,
+    election_ms_min: u64,
+    set: fn(&mut Settings),
+) -> Server {
     let key = |seed: NodeId| SigningKey::from_bytes(&[seed as u8; 32]);
     let node = |id| ConfigNode { name: format!("node-{id}"), public_key: key(id).verifying_key().to_bytes() };
     let log_key = key(9).verifying_key().to_bytes();
@@ -71,6 +88,7 @@ async fn start(node_id: NodeId, bug: Option<Bug>, network: &LocalNetwork, electi
     settings.table_age_ms_max = 200;
     settings.workers =
         Workers::Simulated { disk_time: Arc::new(move || Duration::from_millis(takes.load(Ordering::Relaxed))), bug };
+    set(&mut settings);
     let node = Consensus::start(settings, store, network.transport(node_id)).await.unwrap();
     network.attach(node_id, Arc::new(node.clone()));
     Server { node, disk_ms, _directory: directory }

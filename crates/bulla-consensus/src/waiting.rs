@@ -28,6 +28,8 @@ pub(crate) enum Undecided {
     Overloaded,
     /// The leader's disk has no room.
     DiskFull,
+    /// It would add a state, and the leader has as many as it may.
+    MemoryFull { states_max: u64 },
 }
 
 /// Whether each of these batches is short, however many callers' they are.

@@ -100,7 +100,7 @@ impl Arguments {
         let judged: Vec<(Row, Verdict)> = rows.into_iter().map(judge).collect();
         let told = report::to_json(&judged);
         if let Some(record) = record {
-            record.keep(&told)?;
+            record.keep(self.seconds, &told)?;
         }
         match self.json {
             true => println!("{told}"),

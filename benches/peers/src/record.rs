@@ -32,13 +32,14 @@ impl Record {
         Ok(Record { commit, versions: programs.versions().await })
     }
 
-    /// Writes it down in a file of its own; what there was of this commit is replaced.
-    pub fn keep(&self, rows: &Value) -> Result<(), Failure> {
+    /// Writes down runs of so many seconds, in a file of their own; what there was of such runs of this commit is replaced.
+    pub fn keep(&self, seconds: u64, rows: &Value) -> Result<(), Failure> {
         let Record { commit, versions } = self;
-        let record = json!({ "commit": commit, "machine": machine(), "versions": versions, "rows": rows });
+        let record =
+            json!({ "commit": commit, "machine": machine(), "versions": versions, "seconds": seconds, "rows": rows });
         let cannot = || because("cannot keep the record");
         fs::create_dir_all(RECORDS).map_err(cannot())?;
-        fs::write(format!("{RECORDS}/{commit}.json"), format!("{record:#}\n")).map_err(cannot())
+        fs::write(format!("{RECORDS}/{commit}-{seconds}s.json"), format!("{record:#}\n")).map_err(cannot())
     }
 }
 

@@ -77,6 +77,28 @@ async fn a_ledger_that_runs_is_measured_with_units_in_json() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn servers_that_run_tell_what_they_took_and_one_that_took_too_much_has_no_figures() {
+    let cluster = ProcessCluster::start(PROGRAM, 3).await;
+    let urls = cluster.urls().join(",");
+    let arguments = "--json bench --transfers 300 --batch 10 --assets 1024 --parties 20 --limits . --url";
+    let arguments: Vec<&str> = arguments.split(' ').chain([urls.as_str()]).collect();
+    let told: Value = serde_json::from_str(&cluster.succeed(&arguments).await).unwrap();
+    let each = &told["each_server"];
+    for kind in ["blocks", "rows", "log"] {
+        assert!(each["disk_bytes_per_record"][kind].as_f64() > Some(0.0), "{kind}: {told:#}");
+    }
+    assert!(each["written_bytes_per_transfer"].as_f64() > Some(256.0), "{told:#}");
+    assert!(each["fsyncs"].as_f64() > Some(0.0) && told["machine"]["sealed_per_sync"].as_f64() > Some(0.0), "{told:#}");
+    let processes = &told["processes"];
+    let followers = processes["followers_us_per_transfer"].as_array().unwrap().len();
+    assert_eq!(followers + usize::from(processes["leader_us_per_transfer"].is_object()), 3, "{told:#}");
+
+    let output = cluster.run(&[&arguments[..], &["--memory-max", "1"]].concat()).await;
+    assert!(!output.status.success() && !String::from_utf8_lossy(&output.stdout).contains("per_s"), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("MiB of memory, which is more than it may"), "{output:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_ledger_that_others_have_signed_than_the_policy_names_gets_no_figures() {
     let cluster = ProcessCluster::start(PROGRAM, 1).await;
     let genesis = std::fs::read(cluster.directory().join("keys/node-1/genesis.leaf")).unwrap();

@@ -6,7 +6,7 @@ use crate::tree::read;
 #[test]
 fn every_metric_route_and_setting_on_the_page_for_operators_is_there() {
     let page = read("crates/bulla-api/OPERATING.md");
-    let metrics = read("crates/bulla-api/src/http/metrics.rs");
+    let metrics = read("crates/bulla-api/src/http/metric_help.rs");
     let routes = read("crates/bulla-api/src/http/routes.rs");
     let settings = read("cluster.toml");
     let is_there = |name: &&str| match name {

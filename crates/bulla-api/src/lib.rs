@@ -19,6 +19,7 @@ mod sample;
 mod scratch;
 mod seals;
 mod server;
+mod taken;
 mod timestamped;
 mod witness;
 mod witnessed;

@@ -24,9 +24,9 @@ pub use bulla_storage::identity as identity_files;
 pub use bulla_storage::tamper;
 pub use bulla_storage::{
     Annex, Answer, AuditedBlock, Batch, Belonging, BlockFiles, BlockView, CertificateAnswer, ClosedTable, EncodedBatch,
-    Entry, Finding, HistoryPiece, Holding, Identity, Incident, Item, Ledger, Progress, QuarantineReason, ReadOnlyStore,
-    ReceiptAnswer, RecordView, Remedy, ScrubStep, StateAnswer, StorageError, Store, StoreOptions, TILE_WIDTH,
-    TableInfo, TableState, TableView, Verified, WaitingTable, forget_pages, policy_of, read_ahead,
+    Entry, FileBytes, Finding, HistoryPiece, Holding, Identity, Incident, Item, Ledger, Progress, QuarantineReason,
+    ReadOnlyStore, ReceiptAnswer, RecordView, Remedy, ScrubStep, StateAnswer, StorageError, Store, StoreOptions,
+    TILE_WIDTH, TableInfo, TableState, TableView, Verified, WaitingTable, forget_pages, policy_of, read_ahead,
 };
 pub use found::{FoundError, found, go_on, join};
 pub use members::{Member, MembersError};

@@ -12,8 +12,8 @@ use bulla_ledger::{Asset, AssetId, PartyId, Record, RecordId};
 use bulla_sealing::{Policy, SignedNote};
 use bulla_storage::identity as identity_files;
 use bulla_storage::{
-    Annex, Answer, Batch, Belonging, BlockView, EncodedBatch, Entry, Identity, Incident, Item, Ledger, ReceiptAnswer,
-    StorageError, Store, TableView, has_to_hear_who_belongs, policy_of,
+    Annex, Answer, Batch, Belonging, BlockView, EncodedBatch, Entry, FileBytes, Identity, Incident, Item, Ledger,
+    ReceiptAnswer, StorageError, Store, TableView, has_to_hear_who_belongs, policy_of,
 };
 use tokio::sync::broadcast;
 use uuid::Uuid;
@@ -247,6 +247,14 @@ impl Node {
     /// [`StorageError`] when the operating system does not say.
     pub fn disk_free_bytes(&self) -> Result<u64, StorageError> {
         self.0.store.free_bytes()
+    }
+
+    /// How long the files of the data directory are, but those of blocks and what was set aside.
+    ///
+    /// # Errors
+    /// [`StorageError`] when it cannot be listed.
+    pub fn file_bytes(&self) -> Result<FileBytes, StorageError> {
+        self.0.store.file_bytes()
     }
 
     /// The cluster as this node sees it; asks the leader about the others.

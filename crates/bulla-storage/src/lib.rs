@@ -132,7 +132,7 @@ pub use scrub_mark::{ScrubMark, ScrubPlace};
 pub use seal::{AttestOutcome, SealingStatus, Verdict, WaitingTable};
 pub use servers::{ServersOutcome, has_to_hear_who_belongs, policy_of};
 pub use signers::Belonging;
-pub use store::{Store, StoreOptions};
+pub use store::{FileBytes, Store, StoreOptions};
 pub use table::{ClosedTable, Closing, TableInfo};
 pub use tiles::TILE_WIDTH;
 pub use verify::{Progress, Verified};

@@ -56,6 +56,17 @@ impl Default for StoreOptions {
     }
 }
 
+/// Bytes of the files of a data directory, by their kind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FileBytes {
+    /// Of `ledger.redb`.
+    pub rows: u64,
+    /// Of the Raft log.
+    pub log: u64,
+    /// Of all others, such as the guard file.
+    pub other: u64,
+}
+
 /// One node's data directory, locked for this process until it is dropped.
 #[derive(Debug)]
 pub struct Store {
@@ -224,6 +235,26 @@ impl Store {
     /// When the operating system does not say.
     pub fn free_bytes(&self) -> Result<u64, StorageError> {
         self.path.free_bytes()
+    }
+
+    /// How long the files are, but those of blocks and what was set aside: of them there are too many to look at each.
+    ///
+    /// # Errors
+    /// When the directory cannot be listed.
+    pub fn file_bytes(&self) -> Result<FileBytes, StorageError> {
+        let directory = &self.ledger.directory;
+        let [rows, log] = [directory.ledger(), directory.raft_log()];
+        let apart = [&rows, &log, &directory.blocks(), &directory.set_aside()].map(|path| path.to_path_buf());
+        let others = directory.root().list()?.into_iter().filter(|path| !apart.contains(&path.to_path_buf()));
+        Ok(FileBytes { rows: bytes_at(&rows), log: bytes_at(&log), other: others.map(|path| bytes_at(&path)).sum() })
+    }
+}
+
+/// Of a file, or of all below a directory; none of what is gone meanwhile.
+fn bytes_at(path: &DiskPath) -> u64 {
+    match path.is_dir() {
+        true => path.list().iter().flatten().map(bytes_at).sum(),
+        false => path.bytes().unwrap_or(0),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Whether everything is where the callers have put it, in blocks that verify and that all servers have.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::path::Path;
 
 use bulla_client::{AssetView, AuditError, Client, HoldingView, Named, PageQuery, Replay, SealedTiles, TILE_WIDTH};
@@ -9,10 +9,10 @@ use bulla_sealing::{Checkpoint, Policy};
 use futures::future::try_join_all;
 use tokio::time::{sleep, timeout};
 
-use super::sealing::{LOOK_AGAIN, SEALS_IN};
+use super::sealing::{self, LOOK_AGAIN, SEALS_IN};
 use super::work::{Extent, Goods, ISSUED, Share};
 use crate::cli::{Failure, chain};
-use crate::scratch::{Cluster, wait};
+use crate::scratch::Cluster;
 
 /// Holds what the servers say against what was sent.
 pub(super) async fn positions(extent: Extent, shares: &[Share], client: &Client) -> Result<(), Failure> {
@@ -22,25 +22,33 @@ pub(super) async fn positions(extent: Extent, shares: &[Share], client: &Client)
     }
 }
 
-/// Verifies the block files of one server under the signatures of all, and that all have the same files; how many there are.
-pub(crate) async fn blocks(cluster: &mut Cluster) -> Result<u64, Failure> {
-    let mut newest = None;
-    let clients: Vec<Client> = (0..cluster.len()).map(|at| cluster.client_at(at)).collect::<Result<_, _>>()?;
-    for client in &clients {
-        newest = newest.max(client.cluster().await?.sealed_height);
-    }
-    let height = newest.ok_or_else(|| wrong("nothing is sealed".to_owned()))?;
-    for client in &clients {
-        wait(cluster, client, "the last seal", |view| view.sealed_height >= newest).await?;
-    }
-    for height in 0..=height {
-        let blocks = try_join_all(clients.iter().map(|client| client.block(height))).await?;
+/// Blocks that some servers have alike.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Blocks {
+    pub(super) leaves: u64,
+    /// Of their files, on one server.
+    pub(super) bytes: u64,
+}
+
+/// Waits until each of these servers knows the blocks of these heights to be sealed, and compares their files.
+pub(super) async fn alike(heights: RangeInclusive<u64>, servers: &[Client]) -> Result<Blocks, Failure> {
+    try_join_all(servers.iter().map(|server| sealing::wait(server, *heights.end()))).await?;
+    let mut all = Blocks::default();
+    for height in heights {
+        let blocks = try_join_all(servers.iter().map(|server| server.block(height))).await?;
         if blocks.iter().any(|block| block.file_digest != blocks[0].file_digest) {
             return Err(wrong(format!("the servers have different files of block {height}")));
         }
+        all.leaves += blocks[0].leaf_index + 1 - blocks[0].first_leaf;
+        all.bytes += blocks[0].file_bytes;
     }
+    Ok(all)
+}
+
+/// Verifies all block files of the first server under the signatures of all; how many there are.
+pub(crate) async fn files(cluster: &Cluster) -> Result<u64, Failure> {
     let (data, policy) = (cluster.data(0).to_owned(), cluster.policy()?);
-    let signed = clients[0].checkpoint().await?.sealed.checkpoint;
+    let signed = cluster.client_at(0)?.checkpoint().await?.sealed.checkpoint;
     let verified = tokio::task::spawn_blocking(move || replay(&data, &policy, &signed)).await;
     verified
         .map_err(|error| Failure::caused("the verification ended early", &error))?

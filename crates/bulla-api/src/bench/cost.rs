@@ -1,56 +1,31 @@
-//! What a transfer costs servers of our own: processor time by process and thread, writes, fsyncs, disk and memory.
+//! What a transfer costs: processor time by process and thread, writes, fsyncs, disk and memory.
 
 use std::time::Duration;
 
 use bulla_ledger::Transfer;
 use serde_json::{Value, json};
 
-use super::Measured;
-use super::taken::{Taken, bytes_on_disk, taken};
-use crate::cli::Failure;
-use crate::scratch::Cluster;
-
-/// All that was taken up to a moment.
-pub(crate) struct Account {
-    /// In the order of the cluster. One that is embedded is this process.
-    servers: Vec<Taken>,
-    /// This process, unless a server is part of it.
-    callers: Option<Taken>,
-    /// Of all servers together, as they count them themselves.
-    fsyncs: u64,
-}
-
-impl Account {
-    /// Of now. The first server is either `embedded`, or a process as the others.
-    pub(crate) async fn of(cluster: &Cluster, embedded: bool) -> Result<Account, Failure> {
-        let of = |pid| taken(pid).unwrap_or_default();
-        let here = of(std::process::id());
-        let servers = embedded.then_some(here).into_iter().chain(cluster.pids().map(of)).collect();
-        let mut fsyncs = 0;
-        for at in 0..cluster.len() {
-            let metrics = cluster.client_at(at)?.metrics().await?;
-            let counts = metrics.lines().filter(|line| line.starts_with("bulla_fsyncs_total{"));
-            fsyncs += counts.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum::<u64>();
-        }
-        Ok(Account { servers, callers: (!embedded).then_some(here), fsyncs })
-    }
-}
+use super::account::{Account, Server};
+use super::check::Blocks;
+use super::measured::Measured;
 
 /// What lies between two accounts, for each transfer.
-pub(crate) struct Cost {
-    /// The leader first.
+pub(super) struct Cost {
+    /// The leader first, if it is one of them.
     servers: Vec<Threads>,
+    has_leader: bool,
+    embedded: bool,
     callers_us: Option<f64>,
     /// Questions that the leader answered in a second of its processor time, whatever else it did in that.
     reads_per_core_s: Option<f64>,
     /// By all servers together.
-    pub(crate) written_bytes: f64,
+    pub(super) written_bytes: f64,
     /// Of each server, in the whole run.
     fsyncs: f64,
     transfers: f64,
     /// The most that any server ever had.
-    pub(crate) memory_bytes: u64,
-    /// Of blocks, rows, the log and all, for each leaf that there is: setting up is counted as well.
+    pub(super) memory_bytes: u64,
+    /// Of blocks, for each leaf of the run, setting up included; of rows and the log, for each that there is; and all together.
     disk_bytes: [f64; 4],
 }
 
@@ -63,44 +38,66 @@ struct Threads {
 }
 
 impl Cost {
-    /// Of a run in which the server at the place `leader` was called.
-    pub(crate) async fn of(
-        cluster: &Cluster,
-        [before, after]: &[Account; 2],
-        leader: usize,
+    /// Of a run that made these blocks. The callers are `embedded` in the leader, or a process of their own.
+    ///
+    /// # Errors
+    /// When the accounts are not of the same processes.
+    pub(super) fn of(
+        [before, after]: [Account; 2],
+        embedded: bool,
         measured: &Measured,
-    ) -> Result<Cost, Failure> {
-        let leaves = cluster.client_at(0)?.cluster().await?.recorded_size;
+        blocks: Blocks,
+    ) -> Result<Cost, String> {
+        let mut both: Vec<(Server, Server)> = before.servers.into_iter().zip(after.servers).collect();
+        let goes_on = |(before, after): &(Server, Server)| {
+            before.node_id == after.node_id
+                && before.fsyncs < after.fsyncs
+                && before.taken.written <= after.taken.written
+        };
+        if !both.iter().all(goes_on) {
+            return Err("a server was started again, or another one answered in its place".to_owned());
+        }
+        // Readers ask the first one.
+        let reads = measured.reads().filter(|_| both[0].0.leads);
+        both.sort_by_key(|(before, _)| (!before.leads, before.node_id));
+        both.dedup_by_key(|(before, _)| before.node_id);
+
         let transfers = measured.transfers() as f64;
         let us = |before: Duration, after: Duration| after.saturating_sub(before).as_micros() as f64 / transfers;
-        let both = || before.servers.iter().zip(&after.servers);
-        let threads = |(before, after): (&Taken, &Taken)| Threads {
-            all: us(before.cpu, after.cpu),
-            log: us(before.log, after.log),
-            blocks: us(before.blocks, after.blocks),
+        let threads = |(before, after): &(Server, Server)| Threads {
+            all: us(before.taken.cpu, after.taken.cpu),
+            log: us(before.taken.log, after.taken.log),
+            blocks: us(before.taken.blocks, after.taken.blocks),
         };
-        let mut servers: Vec<Threads> = both().map(threads).collect();
-        servers.swap(0, leader);
+        let grown =
+            |of: fn(&Server) -> u64| both.iter().map(|(before, after)| of(after) - of(before)).sum::<u64>() as f64;
+        let (servers, has_leader): (Vec<Threads>, _) = (both.iter().map(threads).collect(), both[0].0.leads);
+        let callers = before.callers.zip(after.callers).filter(|_| !embedded);
+        let Server { files, leaves, .. } = both[0].1;
+        let [rows, log, other] = [files.rows, files.log, files.other].map(|bytes| bytes as f64 / leaves as f64);
+        let of_blocks = blocks.bytes as f64 / blocks.leaves as f64;
         Ok(Cost {
-            callers_us: before.callers.zip(after.callers).map(|(before, after)| us(before.cpu, after.cpu)),
-            reads_per_core_s: measured.reads().map(|reads| 1e6 * reads as f64 / (servers[0].all * transfers)),
-            written_bytes: both().map(|(before, after)| after.written - before.written).sum::<u64>() as f64 / transfers,
-            fsyncs: (after.fsyncs - before.fsyncs) as f64 / servers.len() as f64,
+            has_leader,
+            embedded,
+            callers_us: callers.map(|(before, after)| us(before.cpu, after.cpu)),
+            reads_per_core_s: reads.map(|reads| 1e6 * reads as f64 / (servers[0].all * transfers)),
+            written_bytes: grown(|server| server.taken.written) / transfers,
+            fsyncs: grown(|server| server.fsyncs) / servers.len() as f64,
             transfers,
-            memory_bytes: after.servers.iter().map(|server| server.memory).max().unwrap_or_default(),
-            disk_bytes: bytes_on_disk(cluster.data(0)).map(|bytes| bytes as f64 / leaves as f64),
+            memory_bytes: both.iter().map(|(_, after)| after.taken.memory_peak).max().unwrap_or_default(),
+            disk_bytes: [of_blocks, rows, log, of_blocks + rows + log + other],
             servers,
         })
     }
 
     /// As people read it.
-    pub(crate) fn words(&self) -> String {
+    pub(super) fn words(&self) -> String {
         let mut words = "microseconds of processor time a transfer:      all     log  blocks    rest\n".to_owned();
         for (at, Threads { all, log, blocks }) in self.servers.iter().enumerate() {
-            let who = match (at, self.callers_us) {
-                (0, None) => "the leader, and the callers within it",
-                (0, Some(_)) => "the leader",
-                _ => "a follower",
+            let who = match (at == 0 && self.has_leader, self.embedded) {
+                (true, true) => "the leader, and the callers within it",
+                (true, false) => "the leader",
+                (false, _) => "a follower",
             };
             words += &format!("  {who:<41}{all:>8.2}{log:>8.2}{blocks:>8.2}{:>8.2}\n", all - log - blocks);
         }
@@ -122,7 +119,7 @@ impl Cost {
     }
 
     /// What each server takes on average.
-    pub(crate) fn each_to_json(&self) -> Value {
+    pub(super) fn each_to_json(&self) -> Value {
         let mean = |of: fn(&Threads) -> f64| self.servers.iter().map(of).sum::<f64>() / self.servers.len() as f64;
         let [blocks, rows, log, all] = self.disk_bytes;
         json!({
@@ -136,11 +133,12 @@ impl Cost {
     }
 
     /// Processor time by process.
-    pub(crate) fn processes_to_json(&self) -> Value {
+    pub(super) fn processes_to_json(&self) -> Value {
         let one = |Threads { all, log, blocks }: &Threads| json!({ "all": all, "log": log, "blocks": blocks });
+        let (leader, followers) = self.servers.split_at(self.has_leader.into());
         json!({
-            "leader_us_per_transfer": one(&self.servers[0]),
-            "followers_us_per_transfer": Vec::from_iter(self.servers[1..].iter().map(one)),
+            "leader_us_per_transfer": leader.first().map(one),
+            "followers_us_per_transfer": Vec::from_iter(followers.iter().map(one)),
             "callers_us_per_transfer": self.callers_us,
             "leader_reads_per_core_s": self.reads_per_core_s.map(f64::round),
         })

@@ -9,6 +9,7 @@ use bulla_node::{Answer, Batch, Item, Node};
 use clap::ValueEnum;
 use tokio::time::sleep_until;
 
+use super::sample::Sample;
 use super::work::{Fate, Share};
 use crate::cli::{Failure, chain};
 
@@ -35,7 +36,10 @@ pub(crate) struct Load {
     pub(crate) door: Door,
     /// Transfers that no caller has taken yet.
     pub(crate) left: AtomicU64,
+    pub(crate) began: Instant,
     pub(crate) ends: Instant,
+    /// Kept only where somebody asks for receipts.
+    pub(super) sample: Option<Sample>,
 }
 
 /// When the requests of one caller are due.
@@ -100,12 +104,16 @@ impl Load {
                 break;
             }
             let (transfers, fates) = share.request(count as usize);
+            let new = fates.iter().position(|fate| *fate == Fate::Recorded).map(|place| transfers[place].record_id);
             let height = match &self.door {
                 Door::Http(format) => submit(client, *format, &transfers, &fates).await?,
                 Door::Embedded(node) => submit_here(node, transfers, &fates).await?,
             };
             let recorded = Instant::now();
             let due = pace.answered(recorded);
+            if let Some((sample, record_id)) = self.sample.as_ref().zip(new) {
+                sample.recorded(record_id, height);
+            }
             let transfers = fates.iter().filter(|fate| **fate == Fate::Recorded).count() as u64;
             answered.extend((transfers > 0).then_some(Answered { due, recorded, height, transfers }));
         }

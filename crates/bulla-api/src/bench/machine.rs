@@ -27,15 +27,16 @@ pub(crate) struct Limits {
 impl Limits {
     /// Measures for about a second, with a file in `directory`.
     pub(crate) fn measure(directory: &Path) -> io::Result<Limits> {
-        let path = directory.join("limits");
-        let mut file = File::create(&path)?;
+        let path = directory.join(format!("bulla-limits-{}", std::process::id()));
+        let mut file = File::create_new(&path)?;
+        // It lasts while it is open, and no longer however this ends.
+        fs::remove_file(&path)?;
         let syncs_per_s = rate(|| {
             file.write_all(&[7; 4_096])?;
             file.sync_data()
         })?;
         let piece = vec![7; 8 << 20];
         let written_bytes_per_s = piece.len() as f64 * rate(|| file.write_all(&piece).and_then(|()| file.sync_data()))?;
-        fs::remove_file(&path)?;
         let leaf = [7; 176];
         let thousands_per_s = rate(|| {
             (0..1_000).for_each(|_| {
@@ -56,22 +57,23 @@ impl Limits {
     }
 
     /// How a run stands to these, in which so many transfers were sealed a second, and so many bytes written for each by all
-    /// servers together: for people, and for programs.
-    pub(crate) fn beside(&self, sealed_per_s: f64, written_bytes: f64) -> (String, Value) {
+    /// servers together, if that is known: for people, and for programs.
+    pub(super) fn beside(&self, sealed_per_s: f64, written_bytes: Option<f64>) -> (String, Value) {
         let Limits { syncs_per_s, leaf_hashes_per_s, written_bytes_per_s, round_trips_per_s, file_system } = self;
         let [syncs, hashes, round_trips] =
             [syncs_per_s, leaf_hashes_per_s, round_trips_per_s].map(|it| sealed_per_s / it);
-        let of_disk = sealed_per_s * written_bytes / written_bytes_per_s;
+        let of_disk = written_bytes.map(|bytes| sealed_per_s * bytes / written_bytes_per_s);
+        let taken = of_disk.map_or(String::new(), |share| format!(", of which the servers take {share:.2}"));
         let mut words = format!(
             "this machine makes {syncs_per_s:.0} writes a second durable, and {leaf_hashes_per_s:.0} leaf hashes on one core: \
              sealed are {syncs:.1} transfers for each of those, and {hashes:.4} for each of these\n\
-             it writes {:.0} MB a second in a row, of which the servers take {of_disk:.2}; and makes {round_trips_per_s:.0} round \
+             it writes {:.0} MB a second in a row{taken}; and makes {round_trips_per_s:.0} round \
              trips a second over loopback: sealed are {round_trips:.2} transfers for each",
             written_bytes_per_s / 1e6,
         );
         let is_durable = !matches!(file_system.as_deref(), Some("tmpfs" | "ramfs"));
         if !is_durable {
-            words += "\nTHESE FIGURES ARE OF NO DISK: temporary files are in memory here; set TMPDIR to a directory on a disk";
+            words += "\nTHESE FIGURES ARE OF NO DISK: files are in memory there; set TMPDIR, or --limits, to a directory on a disk";
         }
         let value = json!({
             "processor": processor(&fs::read_to_string("/proc/cpuinfo").unwrap_or_default()),

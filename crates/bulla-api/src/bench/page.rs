@@ -2,7 +2,9 @@
 
 use std::fmt::{self, Write};
 
-use super::{Course, Measured, latencies};
+use super::course::Course;
+use super::latencies;
+use super::measured::Measured;
 use crate::html::opening;
 
 const STYLE: &str = "body{font:16px/1.5 system-ui,sans-serif;max-width:64rem;margin:2rem auto;padding:0 1rem;color:#222;background:#fff}\
@@ -11,7 +13,7 @@ const STYLE: &str = "body{font:16px/1.5 system-ui,sans-serif;max-width:64rem;mar
  @media(prefers-color-scheme:dark){body{background:#181818;color:#ddd}}";
 
 /// The page of a measurement that people were told in these words.
-pub(crate) fn page(measured: &Measured, words: &str) -> String {
+pub(super) fn page(measured: &Measured, words: &str) -> String {
     let mut html = String::new();
     write_page(&mut html, measured, words).expect("writing to a string does not fail");
     html

@@ -55,7 +55,7 @@ impl Extent {
     /// Everything that must be there before anything moves, in order.
     pub(crate) fn furniture(self) -> impl Iterator<Item = Transfer> {
         let ids = move |kind| (0..).map(move |number| RecordId(self.id(kind, number)));
-        let enrol = (0..self.parties).map(move |one| Transfer::enroll(self.enrolment(one), self.party(one)));
+        let enrol = (0..self.parties).zip(ids(ENROLMENTS)).map(move |(one, id)| Transfer::enroll(id, self.party(one)));
         let is_quantity = self.goods == Goods::Quantity;
         let define = Transfer::define(RecordId(self.id(DEFINITION, 0)), self.class(), is_quantity, 0);
         let assets = if is_quantity { 0 } else { self.assets };
@@ -85,11 +85,6 @@ impl Extent {
 
     pub(crate) fn asset(self, number: u64) -> AssetId {
         AssetId(self.id(ASSETS, number))
-    }
-
-    /// The record that made a party known.
-    pub(crate) fn enrolment(self, party: u64) -> RecordId {
-        RecordId(self.id(ENROLMENTS, party))
     }
 
     fn class(self) -> ClassId {

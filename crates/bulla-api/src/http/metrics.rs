@@ -8,13 +8,15 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bulla_client::{Problem, Time};
-use bulla_node::{Answer, ClusterStatus, Health};
-use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
+use bulla_node::{Answer, ClusterStatus, FileBytes, Health};
+use metrics::{counter, gauge, histogram};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 
 use super::app::App;
 use super::caller::Caller;
+use super::metric_help::describe;
 use crate::access::{Access, now};
+use crate::taken::taken;
 
 /// How often measurements are folded into their buckets, whether anybody asks for them or not.
 pub(super) const UPKEEP: Duration = Duration::from_secs(5);
@@ -147,9 +149,7 @@ async fn measure(app: &App) {
     for (name, value) in values {
         gauge!(name, "node" => node.clone()).set(value);
     }
-    if let Ok(free) = app.node.disk_free_bytes() {
-        gauge!("bulla_disk_free_bytes", "node" => node.clone()).set(free as f64);
-    }
+    measure_machine(app, &node);
     measure_members(app, &status, &node);
     measure_ends(&app.access, &node);
     app.room.measure(&node);
@@ -165,6 +165,27 @@ async fn measure(app: &App) {
         let labels = [("node", node)];
         gauge!("bulla_timestamp_size", &labels).set(view.stamped_size.unwrap_or(0) as f64);
         gauge!("bulla_timestamp_failing", &labels).set(f64::from(u8::from(view.problem.is_some())));
+    }
+}
+
+/// What the server takes of its machine.
+fn measure_machine(app: &App, node: &str) {
+    if let Ok(free) = app.node.disk_free_bytes() {
+        gauge!("bulla_disk_free_bytes", "node" => node.to_owned()).set(free as f64);
+    }
+    if let Ok(FileBytes { rows, log, other }) = app.node.file_bytes() {
+        for (kind, bytes) in [("rows", rows), ("log", log), ("other", other)] {
+            gauge!("bulla_file_bytes", "node" => node.to_owned(), "kind" => kind).set(bytes as f64);
+        }
+    }
+    if let Some(taken) = taken() {
+        counter!("bulla_cpu_milliseconds_total").absolute(taken.cpu.as_millis() as u64);
+        for (thread, time) in [("log", taken.log), ("blocks", taken.blocks)] {
+            counter!("bulla_thread_cpu_milliseconds_total", "thread" => thread).absolute(time.as_millis() as u64);
+        }
+        counter!("bulla_written_bytes_total").absolute(taken.written);
+        gauge!("bulla_memory_bytes").set(taken.memory as f64);
+        gauge!("bulla_memory_peak_bytes").set(taken.memory_peak as f64);
     }
 }
 
@@ -201,90 +222,6 @@ fn measure_ends(access: &Access, node: &str) {
         let end = tokens.now().next_end(now()).map_or(f64::INFINITY, seconds);
         gauge!("bulla_token_end_seconds", "node" => node.to_owned()).set(end);
     }
-}
-
-fn describe() {
-    describe_counter!("bulla_recorded_total", "transfers recorded through this server");
-    describe_counter!(
-        "bulla_recorded_by_token_total",
-        "the same, by the name of the token: after a misuse it tells which one to revoke"
-    );
-    describe_counter!("bulla_repeated_total", "transfers that had been recorded before");
-    describe_counter!("bulla_rejected_total", "transfers rejected, by code");
-    describe_counter!("bulla_fsyncs_total", "times that a file or directory was made durable");
-    describe_counter!(
-        "bulla_incidents_total",
-        "incidents recorded: something was wrong with a server, or an operator changed something"
-    );
-    describe_gauge!("bulla_open_incidents", "incidents that are not closed");
-    describe_counter!("bulla_http_requests_total", "requests, by method, route and status");
-    describe_histogram!("bulla_http_request_seconds", "time to answer, seconds");
-    describe_gauge!("bulla_connections", "callers that are connected");
-    describe_counter!("bulla_connections_sent_away_total", "callers who had to make room for others");
-    describe_counter!("bulla_connections_refused_total", "callers for whom there was no room");
-    describe_gauge!("bulla_long_bodies_bytes", "bytes of long request bodies in memory");
-    describe_gauge!("bulla_reads", "requests that are reading the ledger");
-    describe_gauge!("bulla_waiting_reads", "requests that wait for their turn to read, or to be given a certificate");
-    describe_gauge!("bulla_queue_bytes", "bytes of requests that wait on this node to be recorded");
-    describe_gauge!("bulla_certificates", "certificates that are put together, or wait to be sent");
-    describe_gauge!("bulla_log_unwritten_bytes", "bytes of entries that wait to be written to the log");
-    describe_gauge!("bulla_log_slow_writes", "writes of the log in the last minute that took half a second or more");
-    describe_gauge!("bulla_log_unapplied_entries", "entries of the log that wait to be agreed upon, or applied");
-    describe_gauge!("bulla_unstored_tables", "closed tables that wait to be written to block files");
-    describe_gauge!("bulla_unrecorded_incidents", "reports of incidents that wait to be recorded");
-    describe_gauge!("bulla_peer_calls", "calls to other servers that wait to be sent, or for their answer");
-    describe_gauge!("bulla_peer_requests", "calls of other servers that wait, are handled, or whose answer waits");
-    describe_counter!("bulla_doubles_refused_total", "processes refused because another one runs as the same server");
-    describe_gauge!("bulla_recorded_size", "leaves recorded, headers included");
-    describe_gauge!("bulla_sealed_height", "height of the newest sealed block; -1 before the first");
-    describe_gauge!("bulla_open_table_records", "records in the open table");
-    describe_gauge!("bulla_states", "unique assets and positions in memory, as of the last closed table");
-    describe_gauge!("bulla_states_max", "with so many, requests that would add one are refused");
-    describe_gauge!("bulla_unsealed_tables", "closed tables that wait for signatures");
-    describe_gauge!(
-        "bulla_oldest_unsealed_seconds",
-        "for how long the oldest closed table waits for signatures; 0 if none does"
-    );
-    describe_gauge!("bulla_leader", "1 when this node leads");
-    describe_gauge!("bulla_leader_id", "the leader's node id; 0 when none is known");
-    describe_gauge!("bulla_term", "the Raft term");
-    describe_gauge!("bulla_quarantined", "1 while this node takes no part and rebuilds its ledger from its peers");
-    describe_gauge!("bulla_tables_waiting_for", "closed tables that a member has not signed");
-    describe_gauge!("bulla_member_unreachable", "1 while the leader does not reach a member; 0 without a leader");
-    describe_gauge!(
-        "bulla_member_clock_ahead_seconds",
-        "by how much a member's clock is ahead of most others; one that is far behind signs nothing"
-    );
-    describe_gauge!("bulla_member_disk_full", "1 while less than `disk_reserve_bytes` of a member's disk are free");
-    describe_gauge!("bulla_disk_free_bytes", "bytes that are free on the disk of the data directory");
-    describe_gauge!("bulla_certificate_end_seconds", "when a certificate of this server ends, POSIX time");
-    describe_gauge!(
-        "bulla_token_end_seconds",
-        "when the next token ends that is still valid, POSIX time; infinite if none"
-    );
-    describe_counter!("bulla_scrub_passes_total", "passes over everything stored since the node started");
-    describe_counter!("bulla_scrub_found_total", "damaged things that scrubbing found");
-    describe_counter!("bulla_scrub_healed_total", "damaged things that were put right");
-    describe_gauge!("bulla_scrub_damaged", "stored things that are damaged now");
-    describe_gauge!("bulla_scrub_progress", "how much of a scrub pass is done; 1 between passes");
-    describe_gauge!("bulla_scrub_last_end_seconds", "when the last scrub pass ended, POSIX time");
-    describe_gauge!("bulla_scrub_last_duration_seconds", "how long the last scrub pass took");
-    describe_gauge!(
-        "bulla_erasing_seconds",
-        "age of the oldest erasure whose bytes are still to be destroyed; 0 if none"
-    );
-    describe_gauge!(
-        "bulla_erasing_overdue_seconds",
-        "for how long bytes of erased payloads are overdue to be destroyed; 0 if none are"
-    );
-    describe_gauge!(
-        "bulla_witness_size",
-        "leaves of the newest checkpoint that a witness cosigned; 0 before the first"
-    );
-    describe_gauge!("bulla_witness_lag_leaves", "sealed leaves that a witness has not cosigned");
-    describe_gauge!("bulla_witness_failing", "1 when a witness did not cosign when it was asked last");
-    describe_gauge!("bulla_timestamp_size", "leaves of the newest checkpoint that has a timestamp; 0 before the first");
-    describe_gauge!("bulla_timestamp_failing", "1 when the authority gave no timestamp when it was asked last");
 }
 
 #[cfg(test)]

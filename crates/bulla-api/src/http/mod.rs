@@ -20,6 +20,7 @@ mod errors;
 mod extract;
 mod fresh;
 mod home;
+mod metric_help;
 mod metrics;
 mod openapi;
 mod page;

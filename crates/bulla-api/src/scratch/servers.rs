@@ -125,11 +125,6 @@ impl Cluster {
         Some(self.name(at))
     }
 
-    /// The processes of the servers that run.
-    pub(crate) fn pids(&self) -> impl Iterator<Item = u32> {
-        self.running.iter().flatten().map(Child::id)
-    }
-
     /// Where everything of the cluster is.
     pub(crate) fn directory(&self) -> &Path {
         &self.directory

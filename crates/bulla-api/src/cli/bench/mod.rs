@@ -1,21 +1,18 @@
 //! `bulla bench`: how fast are servers here, with everything that is promised switched on?
 
+mod named;
+mod own;
+
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use bulla_client::{Client, ClusterView};
-use bulla_node::config::ClusterConfig;
-use bulla_sealing::Policy;
 use clap::Args;
 use serde_json::{Value, json};
 
 use super::{Exit, Failure, Printer, Servers};
-use crate::bench::{
-    self, Account, Beside, Choice, Comeback, Cost, Door, Extent, Format, Goods, Ids, Limits, Question, Wanted,
-};
-use crate::scratch::{self, Cluster, Purpose, Telling};
+use crate::bench::{Beside, Choice, Door, Extent, Format, Goods, Ids, Limits, Question, Report, Wanted};
 
 /// As many connections as a server takes of one address, unless it is told otherwise.
 const IN_FLIGHT_MAX: u64 = 1_024;
@@ -28,6 +25,7 @@ const IN_FLIGHT_MAX: u64 = 1_024;
 /// compare ratios, not figures of different machines.
 ///
 /// With --url the servers there are measured instead. Its records stay in their ledger for ever, so BULLA_URL is not enough.
+/// Name the leader first, and all the others too: each is asked what it took, with an auditor's token where there are tokens.
 ///
 ///   bulla bench                                          as much as 8 callers get through, 1,000 transfers a request
 ///   bulla bench --goods quantity --batch 8190            much in few requests, as other ledgers are measured
@@ -103,6 +101,9 @@ pub(crate) struct Bench {
     /// and what the servers take includes what the callers do
     #[arg(long, conflicts_with_all = ["format", "keep"])]
     embedded: bool,
+    /// With --url, where the servers run on this machine: a directory on their disk, to measure what it can do at most
+    #[arg(long, value_name = "DIRECTORY")]
+    limits: Option<PathBuf>,
     /// Fail when a server ever takes more memory than so many MiB
     #[arg(long, value_name = "MIB")]
     memory_max: Option<u64>,
@@ -129,12 +130,25 @@ impl Bench {
             return Err(Failure::could_not("every request in flight needs an asset of its own: give more --assets"));
         }
         self.make_room_for_page()?;
-        if servers.are_named() {
-            return self.measure_running(servers, printer).await;
+        match servers.are_named() {
+            true => self.measure_named(servers, printer).await,
+            false => self.measure_own(printer).await,
         }
-        let purpose = Purpose { name: "bench", servers: self.nodes.into(), keep: self.keep };
-        let set = |config: &mut ClusterConfig| config.storage.states_max = self.assets + self.parties;
-        scratch::run(purpose, printer, set, async |cluster, telling| self.measure(cluster, telling).await).await
+    }
+
+    /// Holds a run against what is allowed, writes its page, and says how it is told: for people, and for programs.
+    fn tell(&self, report: &Report, checked: &str, limits: Option<&Limits>) -> Result<(String, Value), Failure> {
+        if let Some(mib_max) = self.memory_max {
+            let unknown = |why| Failure::could_not(format!("how much memory the servers took is not known: {why}"));
+            let mib = report.memory_bytes().map_err(unknown)?.div_ceil(1 << 20);
+            if mib > mib_max {
+                return Err(Failure::no(format!("a server took {mib} MiB of memory, which is more than it may")));
+            }
+        }
+        let (words, mut value) = report.tell(checked, limits);
+        self.write_page(&report.page(&words))?;
+        value["wanted"] = self.to_json();
+        Ok((words, value))
     }
 
     /// Requests with transfers.
@@ -171,99 +185,6 @@ impl Bench {
         }
     }
 
-    async fn measure_running(&self, servers: &Servers, printer: &Printer) -> Result<Exit, Failure> {
-        if self.embedded || self.comeback || self.keep || self.memory_max.is_some() {
-            let advice =
-                "--embedded, --comeback, --keep and --memory-max need servers of its own: leave them out, or --url";
-            return Err(Failure::could_not(advice));
-        }
-        let (policy, whose) = match servers.given_policy()? {
-            Some(policy) => (policy, "of the policy"),
-            None => {
-                let claimed = Policy::parse(&servers.client()?.claimed_policy().await?);
-                (claimed.map_err(|error| Failure::caused("the servers tell no policy", &error))?, "that they name")
-            }
-        };
-        let mut options = servers.options(&servers.urls())?;
-        options.policy = Some(policy);
-        let client = || Ok(Client::new(options.clone())?);
-        let size = async || Ok(client()?.cluster().await?.recorded_size);
-        let (measured, [first_leaf, end_leaf]) =
-            bench::measure(self.wanted(Door::Http(self.format)), client, size).await?;
-        bench::check_sealed(first_leaf..end_leaf, &client()?).await?;
-        let leaves = end_leaf - first_leaf;
-        let words = format!("{}all {leaves} new leaves verify, signed by all servers {whose}\n", measured.words());
-        self.write_page(&bench::page(&measured, &words))?;
-        let value = json!({ "wanted": self.to_json(), "measured": measured.to_json(), "leaves_verified": leaves });
-        printer.show(&value, || words);
-        Ok(Exit::Done)
-    }
-
-    async fn measure(&self, cluster: &mut Cluster, telling: &Telling) -> Result<Value, Failure> {
-        let limits = Limits::measure(cluster.directory())
-            .map_err(|error| Failure::caused("cannot measure what this machine can do", &error))?;
-        for at in usize::from(self.embedded)..cluster.len() {
-            cluster.start(at)?;
-        }
-        let embedded = if self.embedded { Some(cluster.embed(0).await?) } else { None };
-        let client = cluster.client()?;
-        // What is sealed, all have signed: so all are there.
-        let is_up = |view: &ClusterView| view.leader.is_some() && view.sealed_height.is_some();
-        let view = scratch::wait(cluster, &client, "a leader", is_up).await?;
-        let (door, leader) = match &embedded {
-            Some(server) => {
-                let me = server.node().identity().node_id;
-                client.transfer_leader(me).await?;
-                (Door::Embedded(server.node().clone()), Some(me))
-            }
-            None => (Door::Http(self.format), view.leader),
-        };
-        // Any other server would pass each request on, and runs would differ by who leads.
-        let leader = leader.and_then(|leader| cluster.position(leader)).unwrap_or_default();
-        let mut urls = cluster.urls();
-        urls.rotate_left(leader);
-        let account = async || Account::of(cluster, self.embedded).await;
-        let (measured, accounts) =
-            bench::measure(self.wanted(door), || cluster.client_of(urls.clone()), account).await?;
-
-        let cost = Cost::of(cluster, &accounts, leader, &measured).await?;
-        let blocks = bench::check_blocks(cluster).await?;
-        let (beside, machine) = limits.beside(measured.sealed_per_s(), cost.written_bytes);
-        let words = format!(
-            "{}all {blocks} blocks verify, and the servers agree\n{}\n{beside}",
-            measured.words(),
-            cost.words()
-        );
-        telling.say(&words);
-        self.write_page(&bench::page(&measured, &words))?;
-        let comeback = match self.comeback {
-            true => Some(Comeback::of(cluster, cluster.len() - 1).await?),
-            false => None,
-        };
-        if let Some(comeback) = &comeback {
-            telling.say(&comeback.words(measured.recorded_per_s()));
-        }
-        if let Some(server) = embedded {
-            server.end().await;
-        }
-        if self.memory_max.is_some_and(|mib_max| cost.memory_bytes > mib_max << 20) {
-            return Err(Failure::no(format!(
-                "a server took {} MiB of memory, which is more than it may",
-                cost.memory_bytes >> 20
-            )));
-        }
-        Ok(json!({
-            "wanted": self.to_json(),
-            "measured": measured.to_json(),
-            "servers": cluster.len(),
-            "blocks_verified": blocks,
-            "comeback": comeback.map(|comeback| comeback.to_json()),
-            "each_server": cost.each_to_json(),
-            "processes": cost.processes_to_json(),
-            "machine": machine,
-        }))
-    }
-
     fn to_json(&self) -> Value {
         json!({
             "batch": self.batch, "callers": self.callers, "rate": self.rate, "seconds": self.seconds,
@@ -290,6 +211,13 @@ impl Bench {
         let Some(path) = &self.page else { return Ok(()) };
         act(path).map_err(|error| Failure::caused(format_args!("cannot write {}", path.display()), &error))
     }
+}
+
+/// What this machine can do at most, with the disk of this directory.
+fn limits_in(directory: &Path) -> Result<Limits, Failure> {
+    Limits::measure(directory).map_err(|error| {
+        Failure::caused(format_args!("cannot measure what this machine can do in {}", directory.display()), &error)
+    })
 }
 
 #[cfg(test)]

@@ -1,27 +1,28 @@
-//! What a process has taken of the machine, as the operating system counts it.
+//! What this process has taken of the machine, as the operating system counts it.
 
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-/// What a process has taken.
+/// What it has taken since it began.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Taken {
+pub(crate) struct Taken {
     /// Processor time.
-    pub(super) cpu: Duration,
+    pub(crate) cpu: Duration,
     /// Of that, what the thread has that writes the log, and the one that stores blocks.
-    pub(super) log: Duration,
-    pub(super) blocks: Duration,
+    pub(crate) log: Duration,
+    pub(crate) blocks: Duration,
     /// Bytes that it had written to disks.
-    pub(super) written: u64,
-    /// The most memory that it ever had, bytes.
-    pub(super) memory: u64,
+    pub(crate) written: u64,
+    /// Its memory, and the most that it ever had, bytes.
+    pub(crate) memory: u64,
+    pub(crate) memory_peak: u64,
 }
 
-/// Of a process on this machine; nothing where the system does not tell.
-pub(super) fn taken(pid: u32) -> Option<Taken> {
-    let process = Path::new("/proc").join(pid.to_string());
-    let (_, cpu) = processor_time(&process)?;
+/// Until now; nothing where the system does not tell.
+pub(crate) fn taken() -> Option<Taken> {
+    let process = Path::new("/proc/self");
+    let (_, cpu) = processor_time(process)?;
     let mut taken = Taken { cpu, ..Taken::default() };
     for thread in fs::read_dir(process.join("task")).ok()?.flatten() {
         // One that has ended meanwhile is none of those two.
@@ -32,7 +33,8 @@ pub(super) fn taken(pid: u32) -> Option<Taken> {
         }
     }
     taken.written = told(&process.join("io"), "write_bytes:")?;
-    taken.memory = told(&process.join("status"), "VmHWM:")? << 10;
+    taken.memory = told(&process.join("status"), "VmRSS:")? << 10;
+    taken.memory_peak = told(&process.join("status"), "VmHWM:")? << 10;
     Some(taken)
 }
 
@@ -54,18 +56,6 @@ fn told(path: &Path, name: &str) -> Option<u64> {
     rest.split_ascii_whitespace().next()?.parse().ok()
 }
 
-/// Bytes of the files below a data directory: of blocks, of rows, of the log, and of all.
-pub(super) fn bytes_on_disk(data: &Path) -> [u64; 4] {
-    ["blocks", "ledger.redb", "raft", ""].map(|name| bytes_below(&data.join(name)))
-}
-
-fn bytes_below(path: &Path) -> u64 {
-    match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().map(|entry| bytes_below(&entry.path())).sum(),
-        Err(_) => path.metadata().map_or(0, |metadata| metadata.len()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::Instant;
@@ -78,7 +68,7 @@ mod tests {
         let busy = move || {
             let began = Instant::now();
             loop {
-                let taken = taken(std::process::id()).expect("Linux");
+                let taken = taken().expect("Linux");
                 if taken.log >= some || began.elapsed() > Duration::from_secs(60) {
                     return taken;
                 }
@@ -86,18 +76,6 @@ mod tests {
         };
         let log = std::thread::Builder::new().name("bulla-log".into()).spawn(busy).unwrap();
         let taken = log.join().unwrap();
-        assert!(taken.cpu >= some && taken.log >= some && taken.memory > 1 << 20, "{taken:?}");
-    }
-
-    #[test]
-    fn files_are_counted_by_their_kind() {
-        let home = tempfile::tempdir().unwrap();
-        for name in ["blocks", "raft"] {
-            fs::create_dir(home.path().join(name)).unwrap();
-        }
-        for (name, bytes) in [("blocks/0", 7), ("blocks/1", 5), ("raft/0", 3), ("guard.log", 1)] {
-            fs::write(home.path().join(name), vec![0; bytes]).unwrap();
-        }
-        assert_eq!(bytes_on_disk(home.path()), [12, 0, 3, 16]);
+        assert!(taken.cpu >= some && taken.log >= some && taken.memory.min(taken.memory_peak) > 1 << 20, "{taken:?}");
     }
 }

@@ -19,11 +19,12 @@ use crate::manifest::{ManifestRow, block_of_leaf, put_durable, read_chain};
 use crate::rebuild::CheckedBlock;
 use crate::recent::{Known, Recent};
 use crate::run::Run;
+use crate::scrub::forget_pages;
 use crate::seal::{SealChange, checkpoint_of};
 use crate::seal_rows::{put_seal_changes, read_sealed_height};
 use crate::side_data::SideData;
 use crate::states::States;
-use crate::store_table::put_block;
+use crate::store_table::{LONG_BLOCK_BYTES, put_block};
 use crate::stored::Stored;
 use crate::table::RecordTable;
 use crate::unwritten::Unwritten;
@@ -361,6 +362,9 @@ impl Ledger {
         recent.close(&table.rows);
         add_payloads(&mut table, payloads).map_err(bad)?;
         self.directory.incoming_block(height).rename(&self.directory.block(height))?;
+        if file.bytes >= LONG_BLOCK_BYTES {
+            forget_pages(&self.directory.block(height));
+        }
         put_block(changes, &table, &header, chain.log.root(), file)?;
         unwritten.add(Run::of(&table));
         unwritten.write_when(UNWRITTEN_MAX, changes)?;

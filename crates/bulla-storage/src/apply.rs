@@ -9,7 +9,7 @@ use crate::answer::Answer;
 use crate::changed_rows::TOGETHER;
 use crate::encoded_batch::EncodedBatch;
 use crate::error::StorageError;
-use crate::layers::{Below, Over};
+use crate::layers::{Base, Below, Over};
 use crate::ledger::{Ledger, State};
 use crate::manifest::{ManifestRow, block_of_leaf};
 use crate::recent::Known;
@@ -116,7 +116,7 @@ impl Apply<'_> {
             read.clear();
             unread.take(TOGETHER).for_each(|transfer| read.push(transfer));
             self.open.rows.fetch(read.iter());
-            self.known.recent.borrow().fetch(read.iter());
+            self.known.fetch(read.iter());
             *taken = 0;
         }
         *taken += 1;

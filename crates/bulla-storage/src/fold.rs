@@ -1,10 +1,11 @@
 //! Folding a block again: applying the rules to its records and comparing all that follows, byte for byte.
 
-use bulla_ledger::{DecodeError, Facts, Outcome, Place, Record, decide};
+use bulla_ledger::{DecodeError, Judge, Outcome, Place, Record};
 use bulla_sealing::{Hash, Header, KIND_CONFIG, KIND_HEADER};
 
 use crate::block_file::Block;
 use crate::chain::{Chain, Charter};
+use crate::changed_rows::TOGETHER;
 use crate::error::StorageError;
 use crate::layers::{Base, Over};
 use crate::states::changed;
@@ -45,12 +46,13 @@ pub(crate) fn fold(
     check(block.height == table.height, || format!("it has height {} instead of {}", block.height, table.height))?;
     check(block.first_leaf == table.first_leaf, || format!("it begins at leaf {}", block.first_leaf))?;
     let header_place = block.leaves.len().checked_sub(1).ok_or_else(|| wrong("it has no leaves".into()))?;
-    for (place, leaf) in (0..header_place).zip(block.leaves.iter()) {
-        match table.leaves.get(place) {
-            Some(given) => check(given == leaf, || not_the_configuration(block.first_leaf))?,
-            None => record(leaf, &mut table, base, chain)?,
-        }
-    }
+    // It may have begun with a configuration.
+    let begun = table.leaves.iter().zip(block.leaves.iter()).take(header_place as usize).all(|(ours, its)| ours == its);
+    check(begun, || not_the_configuration(block.first_leaf))?;
+    table.leaves.reserve_like(&block.leaves);
+    table.rows.priors.reserve(header_place as usize);
+    let records = header_place.saturating_sub(table.leaves.len()) as usize;
+    record_all(block.leaves.iter_from(table.leaves.len()).take(records), &mut table, base, chain)?;
     for refused in &block.refused {
         let record_id = refused.transfer.record_id;
         check(!Over { table: &table, base }.is_spent(record_id)?, || format!("record id {record_id} is used twice"))?;
@@ -65,9 +67,37 @@ pub(crate) fn fold(
     Ok((table, header))
 }
 
-fn record(leaf: &[u8], table: &mut RecordTable, base: &impl Base, chain: &mut Chain) -> Result<(), FoldError> {
+/// As when requests are applied: some are read and their rows fetched, and their leaves hashed while the processor still has them.
+fn record_all<'a>(
+    mut leaves: impl Iterator<Item = &'a [u8]>,
+    table: &mut RecordTable,
+    base: &impl Base,
+    chain: &mut Chain,
+) -> Result<(), FoldError> {
+    let (mut read, mut judge) = (Vec::with_capacity(TOGETHER), Judge::default());
+    loop {
+        read.clear();
+        read.extend(leaves.by_ref().take(TOGETHER).map(Record::decode));
+        if read.is_empty() {
+            return Ok(());
+        }
+        let transfers = read.iter().flatten().map(|record| &record.transfer);
+        table.rows.fetch(transfers.clone());
+        base.fetch(transfers);
+        read.iter().try_for_each(|read| record(read, table, base, chain, &mut judge))?;
+        table.leaves.hash();
+    }
+}
+
+fn record(
+    read: &Result<Record, DecodeError>,
+    table: &mut RecordTable,
+    base: &impl Base,
+    chain: &mut Chain,
+    judge: &mut Judge,
+) -> Result<(), FoldError> {
     let leaf_index = table.next_leaf();
-    let record = Record::decode(leaf).map_err(|error| match error {
+    let record = read.as_ref().map_err(|error| match error {
         DecodeError::UnknownKind(KIND_CONFIG | KIND_HEADER) => wrong(format!("leaf {leaf_index} is out of place")),
         error if error.cannot_verify() => FoldError::Newer(format!("leaf {leaf_index}: {error}")),
         error => wrong(format!("leaf {leaf_index} is no record: {error}")),
@@ -76,12 +106,11 @@ fn record(leaf: &[u8], table: &mut RecordTable, base: &impl Base, chain: &mut Ch
     let over = Over { table, base };
     let record_id = record.transfer.record_id;
     check(!over.is_spent(record_id)?, || format!("leaf {leaf_index} repeats record id {record_id}"))?;
-    let facts = Facts::gather(&record.transfer, None, &over)?;
-    match decide(&record.transfer, &facts, Place { leaf_index, time_us: record.time_us }) {
-        Outcome::Accepted(effects) if effects.record == record => {
+    match judge.judge(&record.transfer, None, &over, Place { leaf_index, time_us: record.time_us })? {
+        Outcome::Accepted(effects) if effects.record == *record => {
             chain.last_time_us = record.time_us;
             // The payload is no leaf: whoever has it adds it.
-            table.record(&effects, None);
+            table.record(effects, None);
             Ok(())
         }
         Outcome::Accepted(_) => Err(wrong(format!("leaf {leaf_index} is not what the rules make of its request"))),
@@ -107,7 +136,7 @@ fn wrong(reason: String) -> FoldError {
 
 #[cfg(test)]
 mod tests {
-    use bulla_ledger::{AssetId, ClassId, PartyId, RecordId, Transfer};
+    use bulla_ledger::{AssetId, ClassId, Facts, PartyId, RecordId, Transfer, decide};
     use bulla_sealing::{ConfigNode, Policy, SigningKey, StateMap};
 
     use super::*;
@@ -137,6 +166,9 @@ mod tests {
             Transfer::register(record(4), desk, furniture, party(21)),
             Transfer::transfer(record(5), desk, party(21), party(22)),
         ]
+        .into_iter()
+        .chain((100..100 + TOGETHER as u8).map(|number| Transfer::enroll(record(number), party(number))))
+        .collect()
     }
 
     /// Block 0 with `requests()`, each record changed by `forge`; consistent in itself, with a header of its own.
@@ -214,6 +246,14 @@ mod tests {
     }
 
     #[test]
+    fn a_forged_record_is_noticed_wherever_it_stands() {
+        for leaf in 1..=requests().len() as u64 {
+            let reason = check(at(leaf, |record| record.leaf_index += 1));
+            assert_eq!(reason, format!("leaf {leaf} is not what the rules make of its request"));
+        }
+    }
+
+    #[test]
     fn a_repeated_record_id_is_noticed() {
         let reason = check(at(5, |record| record.transfer.record_id = RecordId::from_bytes(id(4))));
         assert!(reason.starts_with("leaf 5 repeats record id"), "{reason}");
@@ -227,7 +267,8 @@ mod tests {
     #[test]
     fn a_header_of_other_records_is_noticed() {
         let charter = charter();
-        let (mut mixed, other) = (block(&charter, |_| {}), block(&charter, at(5, |record| record.time_us += 1)));
+        let (mut mixed, other) =
+            (block(&charter, |_| {}), block(&charter, at(requests().len() as u64, |record| record.time_us += 1)));
         let leaves: Vec<&[u8]> = other.leaves.iter().collect();
         mixed.leaves.truncate(mixed.leaves.len() as usize - 1);
         mixed.leaves.push(leaves[leaves.len() - 1]);

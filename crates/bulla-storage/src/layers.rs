@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bulla_ledger::{
-    Asset, AssetId, Class, ClassId, Party, PartyId, Position, Prior, Record, RecordId, Source, Subject,
+    Asset, AssetId, Class, ClassId, Party, PartyId, Position, Prior, Record, RecordId, Source, Subject, Transfer,
 };
 
 use crate::changed_rows::{ChangedRows, PriorAt};
@@ -19,6 +19,9 @@ use crate::tables::Of;
 pub(crate) trait Base: Source<Error = StorageError> {
     /// Whether a record id was used, recorded or refused.
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError>;
+
+    /// As [`ChangedRows::fetch`], where it has rows in memory.
+    fn fetch<'a>(&self, _transfers: impl Iterator<Item = &'a Transfer> + Clone) {}
 }
 
 /// A table over what was before it.
@@ -282,6 +285,10 @@ impl Source for Memory {
 impl Base for Memory {
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
         Ok(self.rows.prior(record_id).is_some())
+    }
+
+    fn fetch<'a>(&self, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
+        self.rows.fetch(transfers);
     }
 }
 

@@ -27,7 +27,7 @@ impl Recent {
     }
 
     /// As [`ChangedRows::fetch`].
-    pub(crate) fn fetch<'a>(&self, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
+    fn fetch<'a>(&self, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
         // Where there are few, a table soon has them all itself.
         if self.positions.rows.rows().len() > FEW_POSITIONS {
             self.positions.rows.fetch_positions(transfers.clone());
@@ -101,6 +101,10 @@ impl<B: Base> Base for Known<'_, B> {
     #[inline]
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
         self.below.is_spent(record_id)
+    }
+
+    fn fetch<'a>(&self, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
+        self.recent.borrow().fetch(transfers);
     }
 }
 

@@ -222,4 +222,4 @@ pub(crate) fn prior_rows(table: &RecordTable) -> impl Iterator<Item = (RecordId,
 }
 
 /// Some 20,000 records: more than a table has while sealing keeps up, unless its batches are long (decision 53).
-const LONG_BLOCK_BYTES: u64 = 4 << 20;
+pub(crate) const LONG_BLOCK_BYTES: u64 = 4 << 20;

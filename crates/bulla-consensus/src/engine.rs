@@ -52,8 +52,8 @@ pub(crate) struct Engine {
     /// Held while blocks are pulled and adopted: a leader that asks again must not write into what is being fetched, and
     /// adopting clears away whatever is there.
     pub(crate) pulling: Arc<tokio::sync::Mutex<()>>,
-    /// Held while requests are looked through for new states: that takes one thread, however many wait.
-    pub(crate) looking_for_states: Arc<tokio::sync::Mutex<()>>,
+    /// Held while requests are looked through for new states: that takes one thread for long ones and one for short ones, however many wait.
+    pub(crate) looking_for_states: [Arc<tokio::sync::Mutex<()>>; 2],
     /// The side data that each peer is fetching, with its height. It would change between two pieces.
     pub(crate) sides_sent: Mutex<BTreeMap<NodeId, (u64, Bytes)>>,
     /// How this node is taken out of agreement when its ledger is not to be believed.

@@ -30,12 +30,22 @@ pub(crate) async fn forward(engine: Arc<Engine>, mut queue: mpsc::UnboundedRecei
         }
         while under_way.len() < UNDER_WAY_MAX && !waiting.is_empty() {
             let submissions = waiting.gather(engine.settings.entry_bytes_max);
-            let engine = engine.clone();
-            under_way.spawn(async move {
-                let decision = ask(&engine, &submissions).await;
-                answer_each(submissions, decision);
-            });
+            under_way.spawn(pass_on(engine.clone(), submissions));
         }
+    }
+}
+
+async fn pass_on(engine: Arc<Engine>, submissions: Vec<Submission>) {
+    match ask(&engine, &submissions).await {
+        // That is said of all for the sake of one, and the others' callers would not try again.
+        Err(Undecided::MemoryFull { .. }) if submissions.len() > 1 => {
+            for submission in submissions {
+                let alone = vec![submission];
+                let decision = ask(&engine, &alone).await;
+                answer_each(alone, decision);
+            }
+        }
+        decision => answer_each(submissions, decision),
     }
 }
 

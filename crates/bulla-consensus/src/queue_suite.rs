@@ -62,7 +62,7 @@ async fn reports_of_incidents_that_nobody_records_are_counted_and_do_not_pile_up
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_at_its_bound_takes_no_new_state_through_a_follower_that_sees_none() {
+async fn a_leader_at_its_bound_refuses_the_new_state_that_a_follower_passes_on_and_nothing_beside_it() {
     let only_the_first = |settings: &mut Settings| settings.states_max = settings.node_id - 1;
     let (servers, leader) = start_all_as(None, &LocalNetwork::default(), 400, only_the_first).await;
     let follower = &servers[1].node;
@@ -71,9 +71,10 @@ async fn a_leader_at_its_bound_takes_no_new_state_through_a_follower_that_sees_n
     until("the first leads", || follower.engine.leader() == Some(1)).await;
     let [record, asset, class, party] = [1, 2, 3, 4].map(Uuid::from_u128);
     let transfer = Transfer::register(RecordId(record), AssetId(asset), ClassId(class), PartyId(party));
-    let refused = follower.submit(Batch { atomic: false, items: vec![Item { transfer, payload: None }] }).await;
+    let register = follower.submit(Batch { atomic: false, items: vec![Item { transfer, payload: None }] });
+    let (refused, beside) = tokio::join!(register, try_join_all((5..25).map(|number| enroll(follower, number))));
     assert_eq!(refused, Err(SubmitError::MemoryFull { states_max: 0 }));
-    enroll(follower, 5).await.unwrap();
+    beside.unwrap();
     assert_eq!(servers[0].node.queue_bytes(), 0);
 }
 

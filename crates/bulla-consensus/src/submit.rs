@@ -92,7 +92,7 @@ impl Consensus {
             return Err(SubmitError::Overloaded);
         }
         let room = self.room.clone().try_acquire_many_owned(bytes as u32).map_err(|_| SubmitError::Overloaded)?;
-        self.check_states(&batches).await?;
+        self.check_states(&batches, is_short).await?;
         let (answer, answered) = oneshot::channel();
         queue.send(Submission { batches, bytes, is_short, answer, _room: room }).map_err(|_| SubmitError::Stopped)?;
         match answered.await {
@@ -111,14 +111,14 @@ impl Consensus {
     }
 
     /// All servers have the same states in memory, so they would run out of it together, and again at every start. The leader
-    /// looks because a follower may be behind; a follower, because what it passes on together is refused together.
-    async fn check_states(&self, batches: &Arc<[EncodedBatch]>) -> Result<(), SubmitError> {
+    /// looks because a follower may be behind; a follower, because what the leader refuses has to be passed on again one by one.
+    async fn check_states(&self, batches: &Arc<[EncodedBatch]>, is_short: bool) -> Result<(), SubmitError> {
         let states_max = self.engine.settings.states_max;
         if self.engine.store.ledger().state_count() < states_max {
             return Ok(());
         }
         let (store, batches) = (self.engine.store.clone(), batches.clone());
-        let alone = self.engine.looking_for_states.clone().lock_owned().await;
+        let alone = self.engine.looking_for_states[usize::from(is_short)].clone().lock_owned().await;
         let may_add = self.engine.settings.workers.run(move || {
             let _alone = alone;
             // What cannot be read here, applying cannot read either, and knows what to do about it.

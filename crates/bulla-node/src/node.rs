@@ -249,7 +249,7 @@ impl Node {
         self.0.store.free_bytes()
     }
 
-    /// How long the files of the data directory are, but those of blocks and what was set aside.
+    /// How long the Raft log is, and the files that lie in the data directory itself; blocks are not among them.
     ///
     /// # Errors
     /// [`StorageError`] when it cannot be listed.

@@ -63,7 +63,7 @@ pub struct FileBytes {
     pub rows: u64,
     /// Of the Raft log.
     pub log: u64,
-    /// Of all others, such as the guard file.
+    /// Of the others in the directory itself, such as the guard file.
     pub other: u64,
 }
 
@@ -237,25 +237,22 @@ impl Store {
         self.path.free_bytes()
     }
 
-    /// How long the files are, but those of blocks and what was set aside: of them there are too many to look at each.
+    /// How long the Raft log is, and the files that lie in the data directory itself. Of blocks and whatever else lies
+    /// further down there may be too many to look at each.
     ///
     /// # Errors
-    /// When the directory cannot be listed.
+    /// When a directory cannot be listed.
     pub fn file_bytes(&self) -> Result<FileBytes, StorageError> {
         let directory = &self.ledger.directory;
-        let [rows, log] = [directory.ledger(), directory.raft_log()];
-        let apart = [&rows, &log, &directory.blocks(), &directory.set_aside()].map(|path| path.to_path_buf());
-        let others = directory.root().list()?.into_iter().filter(|path| !apart.contains(&path.to_path_buf()));
-        Ok(FileBytes { rows: bytes_at(&rows), log: bytes_at(&log), other: others.map(|path| bytes_at(&path)).sum() })
+        let rows = directory.ledger();
+        let others = directory.root().list()?.into_iter().filter(|path| **path != *rows);
+        Ok(FileBytes { rows: rows.bytes()?, log: bytes_of(directory.raft_log().list()?), other: bytes_of(others) })
     }
 }
 
-/// Of a file, or of all below a directory; none of what is gone meanwhile.
-fn bytes_at(path: &DiskPath) -> u64 {
-    match path.is_dir() {
-        true => path.list().iter().flatten().map(bytes_at).sum(),
-        false => path.bytes().unwrap_or(0),
-    }
+/// Of those that are files; none of what is gone meanwhile.
+fn bytes_of(paths: impl IntoIterator<Item = DiskPath>) -> u64 {
+    paths.into_iter().map(|path| path.bytes().unwrap_or(0)).sum()
 }
 
 fn remove_partials(directory: &Directory) -> Result<(), StorageError> {

@@ -56,7 +56,7 @@ pub(super) fn describe() {
     );
     describe_gauge!("bulla_member_disk_full", "1 while less than `disk_reserve_bytes` of a member's disk are free");
     describe_gauge!("bulla_disk_free_bytes", "bytes that are free on the disk of the data directory");
-    describe_gauge!("bulla_file_bytes", "bytes in the data directory by kind, but for `blocks` and `set-aside`");
+    describe_gauge!("bulla_file_bytes", "bytes by kind of the Raft log and of the files in the data directory itself");
     describe_counter!("bulla_cpu_milliseconds_total", "processor time of the process");
     describe_counter!("bulla_thread_cpu_milliseconds_total", "of that, the threads that write the log and blocks");
     describe_counter!("bulla_written_bytes_total", "bytes that the process has had written to disks");

@@ -25,7 +25,7 @@ const IN_FLIGHT_MAX: u64 = 1_024;
 /// compare ratios, not figures of different machines.
 ///
 /// With --url the servers there are measured instead. Its records stay in their ledger for ever, so BULLA_URL is not enough.
-/// Name the leader first, and all the others too: each is asked what it took, with an auditor's token where there are tokens.
+/// Name the leader first, and all the others too: each is asked what it took. Where there are tokens, that takes an admin's.
 ///
 ///   bulla bench                                          as much as 8 callers get through, 1,000 transfers a request
 ///   bulla bench --goods quantity --batch 8190            much in few requests, as other ledgers are measured

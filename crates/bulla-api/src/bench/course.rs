@@ -30,6 +30,11 @@ impl Course {
         self.took = self.took.max(since);
     }
 
+    /// Time counts until then, though nothing comes any more.
+    pub(crate) fn last_until(&mut self, end: Instant) {
+        self.took = self.took.max(end.saturating_duration_since(self.began));
+    }
+
     pub(crate) fn transfers(&self) -> u64 {
         self.each_second.iter().sum()
     }

@@ -1,6 +1,6 @@
 //! How it went: rates and latencies, from when each request was due, answered and seen sealed.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
@@ -23,12 +23,14 @@ pub(super) struct Measured {
 }
 
 impl Measured {
+    /// At a fixed rate, requests `in_bulk` were due one `step` after the other; else that is zero.
     pub(super) fn of(
         in_bulk: &[Answered],
         singles: &[Answered],
         read: &[(Instant, Instant)],
         seen: &Sealed,
         began: Instant,
+        step: Duration,
     ) -> Measured {
         let (mut recorded, mut sealed) = (Course::new(began), Course::new(began));
         let mut unsealed = Latencies::new();
@@ -40,6 +42,10 @@ impl Measured {
             sealed.add(one.transfers, one.due, *at);
             unsealed.add(at.saturating_duration_since(one.recorded), one.transfers);
         }
+        // The last request has its step like every other, or few of them would seem faster than they were sent.
+        let last_due = in_bulk.iter().map(|one| one.due).max().unwrap_or(began);
+        recorded.last_until(last_due + step);
+        sealed.last_until(last_due + step);
         let transfers = in_bulk.iter().chain(singles).map(|one| one.transfers).sum();
         let singles = Vec::from_iter(singles.iter().map(|one| (one.due, one.recorded)));
         let [read, singles] = [read, &singles].map(|times| {
@@ -98,8 +104,6 @@ impl Measured {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]
@@ -108,8 +112,19 @@ mod tests {
         let at = |s| began + Duration::from_secs(s);
         let answered = |s, transfers| Answered { due: began, recorded: at(s), height: 1, transfers };
         let singles = [answered(1, 1), answered(9, 1)];
-        let measured = Measured::of(&[answered(2, 99)], &singles, &[], &Sealed::from([(1, at(10))]), began);
+        let measured =
+            Measured::of(&[answered(2, 99)], &singles, &[], &Sealed::from([(1, at(10))]), began, Duration::ZERO);
         assert_eq!((measured.transfers(), measured.recorded.rate()), (101, 50.0));
         assert_eq!(measured.singles.unwrap().transfers(), 2);
+    }
+
+    #[test]
+    fn few_requests_at_a_fixed_rate_are_not_faster_than_they_were_sent() {
+        let began = Instant::now();
+        let at = |ms| began + Duration::from_millis(ms);
+        let answered = [0, 1_000].map(|ms| Answered { due: at(ms), recorded: at(ms + 5), height: 1, transfers: 1_000 });
+        let measured =
+            Measured::of(&answered, &[], &[], &Sealed::from([(1, at(1_100))]), began, Duration::from_secs(1));
+        assert_eq!((measured.recorded.rate(), measured.sealed.rate()), (1_000.0, 1_000.0));
     }
 }

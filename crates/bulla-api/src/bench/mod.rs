@@ -75,6 +75,11 @@ impl Wanted {
         let sample = (self.question == Question::Receipt).then(Sample::default);
         Load { door: self.door.clone(), left: AtomicU64::new(self.transfers), began, ends: began + self.time, sample }
     }
+
+    /// From when one request of the load is due to when the next one is; zero without a rate.
+    fn step(&self) -> Duration {
+        self.rate.map_or(Duration::ZERO, |rate| Duration::from_secs_f64(self.batch as f64 / rate as f64))
+    }
 }
 
 /// Callers beside the load.
@@ -131,7 +136,7 @@ pub(crate) async fn measure(
 
     check::positions(extent, &done.shares, &watcher).await?;
     let blocks = check::alike(first_height..=done.last_height(), servers).await?;
-    let measured = Measured::of(&done.in_bulk, &done.singles, &read, &sealed, load.began);
+    let measured = Measured::of(&done.in_bulk, &done.singles, &read, &sealed, load.began, wanted.step());
     let embedded = matches!(wanted.door, Door::Embedded(_));
     let cost = before.and_then(|before| Cost::of([before, after?], embedded, &measured, blocks));
     Ok(Report { measured, cost, leaves })

@@ -21,6 +21,24 @@ pub trait Source {
     fn class(&self, class_id: ClassId) -> Result<Option<Class>, Self::Error>;
     /// A record that another one is to be about; `None` when no record has this id, also when it was refused.
     fn subject(&self, record_id: RecordId) -> Result<Option<Subject>, Self::Error>;
+
+    /// [`Source::asset`], put where the rules read it. A source that has the row in memory copies it there: to hand it on within
+    /// a `Result` takes longer than to find it.
+    #[inline]
+    fn asset_into(&self, asset_id: AssetId, fact: &mut Option<Asset>) -> Result<(), Self::Error> {
+        self.asset(asset_id).map(|asset| *fact = asset)
+    }
+
+    /// The same for [`Source::position`].
+    #[inline]
+    fn position_into(
+        &self,
+        asset_id: AssetId,
+        party_id: PartyId,
+        fact: &mut Option<Position>,
+    ) -> Result<(), Self::Error> {
+        self.position(asset_id, party_id).map(|position| *fact = position)
+    }
 }
 
 /// What became of the first request under a record id.
@@ -148,16 +166,16 @@ impl Facts {
             Act::Register => {
                 self.to_is_known = is_known(transfer.to)?;
                 self.class = class_named(transfer, source)?;
-                self.asset = source.asset(transfer.asset_id)?;
+                source.asset_into(transfer.asset_id, &mut self.asset)?;
             }
             Act::Issue | Act::Transfer | Act::Retire | Act::Redeem | Act::Amend => {
-                self.asset = source.asset(transfer.asset_id)?;
+                source.asset_into(transfer.asset_id, &mut self.asset)?;
                 let [from, to] = transfer.positions_touched();
                 if let Some(from) = from {
-                    self.from_position = source.position(transfer.asset_id, from)?;
+                    source.position_into(transfer.asset_id, from, &mut self.from_position)?;
                 }
                 if let Some(to) = to {
-                    self.to_position = source.position(transfer.asset_id, to)?;
+                    source.position_into(transfer.asset_id, to, &mut self.to_position)?;
                 }
                 // Nobody has anything who was not enrolled, so whoever has it need not be looked up.
                 let has = |party_id: PartyId, position: &Option<Position>| {

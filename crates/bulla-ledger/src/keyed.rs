@@ -1,7 +1,7 @@
 //! Rows in memory that are found by their keys, many at once.
 
 use std::hash::{BuildHasher, Hash};
-use std::hint::black_box;
+use std::hint::{black_box, select_unpredictable};
 use std::mem::replace;
 
 use crate::{Asset, AssetId, Class, ClassId, Party, PartyId, Position, RecordId, Transfer};
@@ -57,6 +57,9 @@ impl<T: Row, S: BuildHasher> Keyed<T, S> {
     /// The number of the row with this key.
     #[inline(always)]
     pub fn number(&self, key: T::Key) -> Option<u32> {
+        if self.rows.is_empty() {
+            return None;
+        }
         self.find(self.hash(key), key).ok().map(|place| self.slots[place].number)
     }
 
@@ -69,9 +72,15 @@ impl<T: Row, S: BuildHasher> Keyed<T, S> {
         let mut found = Vec::with_capacity(keys.size_hint().1.unwrap_or_default());
         keys.for_each(|key| found.push(self.hash(key)));
         black_box(found.iter().fold(0, |read, hash| read ^ self.slots[self.home(*hash)].hash));
-        found.retain_mut(|hash| self.probe(*hash, |_| true).map(|place| *hash = self.slots[place].number).is_ok());
-        for number in found {
-            black_box(self.rows[number as usize]);
+        for hash in &mut found {
+            // Nearly all stand in one of their first two slots, and no processor foresees in which.
+            let place = self.home(*hash);
+            let [first, second] = [place, (place + 1) & (self.slots.len() - 1)].map(|place| self.slots[place]);
+            let slot = select_unpredictable(first.hash == *hash, first, second);
+            *hash = select_unpredictable(slot.hash == *hash, slot.number, 0);
+        }
+        for row in found.into_iter().filter_map(|number| self.rows.get(number as usize)) {
+            black_box(*row);
         }
     }
 
@@ -87,7 +96,7 @@ impl<T: Row, S: BuildHasher> Keyed<T, S> {
     }
 
     /// Puts a row in the place of the one with its key, or else behind all. Returns the one that was there.
-    #[inline]
+    #[inline(always)]
     pub fn put(&mut self, row: T) -> Option<T> {
         let hash = self.hash(row.key());
         match self.find(hash, row.key()) {
@@ -141,19 +150,19 @@ impl<T: Row, S: BuildHasher> Keyed<T, S> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn hash(&self, key: T::Key) -> u32 {
         // Ids that are counted up differ in few bits, and a fast hash alone leaves some of their slots in heaps.
         (self.hasher.hash_one(key).wrapping_mul(GOLDEN_RATIO) >> 32) as u32
     }
 
     /// The slot of the row with this key, or the free one for it.
-    #[inline]
+    #[inline(always)]
     fn find(&self, hash: u32, key: T::Key) -> Result<usize, usize> {
         self.probe(hash, |number| self.rows[number as usize].key() == key)
     }
 
-    #[inline]
+    #[inline(always)]
     fn probe(&self, hash: u32, is_it: impl Fn(u32) -> bool) -> Result<usize, usize> {
         let mut place = self.home(hash);
         loop {

@@ -174,7 +174,7 @@ impl Transfer {
     /// # Errors
     /// One that [`DecodeError::cannot_verify`] for an act or a flag that this release does not know;
     /// otherwise the bytes are not a request at all.
-    #[inline]
+    #[inline(always)]
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let bytes: &[u8; Self::LEN] = exactly(bytes)?;
         let [kind] = at(bytes, ACT);

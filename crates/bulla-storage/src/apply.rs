@@ -32,7 +32,7 @@ impl Ledger {
         let stored = Stored { rows: &**snapshot, blocks: &self.blocks };
         let below = Below { unstored, stored };
         let known = Known { recent: RefCell::new(&mut recent), below };
-        let mut ahead = Ahead { unread: batches.iter().flat_map(EncodedBatch::transfers), read: Vec::new(), taken: 0 };
+        let mut ahead = Ahead { batches, place: 0, read: Vec::new(), taken: 0 };
         let mut apply = Apply { open, known: &known, time_us };
         let done = batches.iter().map(|batch| apply.batch(batch, &mut ahead)).collect();
         match state.answers(&self.blocks, time_us, done) {
@@ -70,10 +70,28 @@ impl Done {
 }
 
 /// The requests of all batches, of which the next few are read.
-struct Ahead<T> {
-    unread: T,
+struct Ahead<'a> {
+    batches: &'a [EncodedBatch],
+    /// So many of the first of those are read.
+    place: usize,
     read: Vec<Transfer>,
     taken: usize,
+}
+
+impl Ahead<'_> {
+    fn read_more(&mut self) {
+        self.read.clear();
+        self.taken = 0;
+        while let [batch, later @ ..] = self.batches {
+            let end = batch.count().min(self.place + TOGETHER - self.read.len());
+            self.read.extend(batch.transfers_at(self.place..end));
+            if end < batch.count() {
+                self.place = end;
+                return;
+            }
+            (self.batches, self.place) = (later, 0);
+        }
+    }
 }
 
 /// The open table and what it is judged against.
@@ -84,11 +102,7 @@ struct Apply<'a> {
 }
 
 impl Apply<'_> {
-    fn batch(
-        &mut self,
-        batch: &EncodedBatch,
-        ahead: &mut Ahead<impl Iterator<Item = Transfer>>,
-    ) -> Result<Vec<Done>, StorageError> {
+    fn batch(&mut self, batch: &EncodedBatch, ahead: &mut Ahead<'_>) -> Result<Vec<Done>, StorageError> {
         let (before, mut judge) = (self.open.mark(), Judge::default());
         let mut done = Vec::with_capacity(batch.count());
         for place in 0..batch.count() {
@@ -107,20 +121,16 @@ impl Apply<'_> {
 
     /// The next request. Every so often some are read and their rows fetched, and the leaves of the last ones hashed while
     /// the processor still has them.
-    fn next<'t>(
-        &mut self,
-        Ahead { unread, read, taken }: &'t mut Ahead<impl Iterator<Item = Transfer>>,
-    ) -> &'t Transfer {
-        if *taken == read.len() {
+    #[inline(always)]
+    fn next<'t>(&mut self, ahead: &'t mut Ahead<'_>) -> &'t Transfer {
+        if ahead.taken == ahead.read.len() {
             self.open.leaves.hash();
-            read.clear();
-            unread.take(TOGETHER).for_each(|transfer| read.push(transfer));
-            self.open.rows.fetch(read.iter());
-            self.known.fetch(read.iter());
-            *taken = 0;
+            ahead.read_more();
+            self.open.rows.fetch(ahead.read.iter());
+            self.known.fetch(ahead.read.iter());
         }
-        *taken += 1;
-        &read[*taken - 1]
+        ahead.taken += 1;
+        &ahead.read[ahead.taken - 1]
     }
 
     /// The request that failed gets its reason; the others happened before, or do not happen.
@@ -177,35 +187,29 @@ impl State {
         time_us: u64,
         done: Result<Vec<Vec<Done>>, StorageError>,
     ) -> Result<Vec<Vec<Answer>>, StorageError> {
+        let RecordTable { height, table_id, .. } = self.open;
         let of_batch = |batch: Vec<Done>| {
             let mut answers = Vec::with_capacity(batch.len());
             for done in batch {
-                answers.push(self.answer(blocks, time_us, done)?);
+                match done {
+                    Done::Recorded { leaf_index } => {
+                        answers.push(Answer::Recorded { leaf_index, height, table_id, time_us, repeated: false })
+                    }
+                    Done::Repeated { leaf_index } => answers.push(self.answer_again(blocks, leaf_index)?),
+                    Done::Rejected(rejection) => answers.push(Answer::Rejected { rejection }),
+                }
             }
             Ok(answers)
         };
         done?.into_iter().map(of_batch).collect()
     }
 
-    fn answer(&self, blocks: &Blocks, time_us: u64, done: Done) -> Result<Answer, StorageError> {
-        Ok(match done {
-            Done::Recorded { leaf_index } => Answer::Recorded {
-                leaf_index,
-                height: self.open.height,
-                table_id: self.open.table_id,
-                time_us,
-                repeated: false,
-            },
-            Done::Repeated { leaf_index } => {
-                let lost =
-                    || StorageError::corrupt(format!("leaf {leaf_index}"), "it was recorded, but no block holds it");
-                let (height, table_id) = self.table_of(leaf_index)?.ok_or_else(lost)?;
-                let leaf = self.leaf(blocks, leaf_index)?.ok_or_else(lost)?;
-                let time_us = decode_record(leaf_index, &leaf)?.time_us;
-                Answer::Recorded { leaf_index, height, table_id, time_us, repeated: true }
-            }
-            Done::Rejected(rejection) => Answer::Rejected { rejection },
-        })
+    fn answer_again(&self, blocks: &Blocks, leaf_index: u64) -> Result<Answer, StorageError> {
+        let lost = || StorageError::corrupt(format!("leaf {leaf_index}"), "it was recorded, but no block holds it");
+        let (height, table_id) = self.table_of(leaf_index)?.ok_or_else(lost)?;
+        let leaf = self.leaf(blocks, leaf_index)?.ok_or_else(lost)?;
+        let time_us = decode_record(leaf_index, &leaf)?.time_us;
+        Ok(Answer::Recorded { leaf_index, height, table_id, time_us, repeated: true })
     }
 
     /// Height and id of the table that holds a leaf.

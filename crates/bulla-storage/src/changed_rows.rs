@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use bulla_ledger::{Asset, Class, Party, Position, Record, RecordId, Row, State, Transfer, UniqueState};
 
+use crate::priors::{PriorAt, PriorCounts, Priors};
+
 /// Rows in the order in which they came, which is the same on all servers.
 pub(crate) type Keyed<T> = bulla_ledger::Keyed<T, foldhash::fast::RandomState>;
 
@@ -14,27 +16,11 @@ pub(crate) struct ChangedRows {
     pub(crate) positions: Keyed<Position>,
     pub(crate) parties: Keyed<Party>,
     pub(crate) classes: Keyed<Class>,
-    pub(crate) priors: Keyed<Spent>,
+    pub(crate) priors: Priors,
     /// Records whose payloads were erased -> the notices that say so.
     pub(crate) erased: BTreeMap<u64, u64>,
     /// Records that opened incidents -> the ones that closed them.
     pub(crate) incidents: BTreeMap<u64, Option<u64>>,
-}
-
-/// A record id that was used.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Spent {
-    pub(crate) record_id: RecordId,
-    pub(crate) at: PriorAt,
-}
-
-/// Where a table keeps what became of a record id.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PriorAt {
-    /// Recorded at this leaf index.
-    Leaf(u64),
-    /// Refused; its place among the table's refusals.
-    Refused(usize),
 }
 
 /// How many rows there are of each kind.
@@ -44,14 +30,14 @@ pub(crate) struct Counts {
     positions: usize,
     parties: usize,
     classes: usize,
-    priors: usize,
+    priors: PriorCounts,
 }
 
 impl ChangedRows {
     /// What became of a record id.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn prior(&self, record_id: RecordId) -> Option<&PriorAt> {
-        self.priors.get(record_id).map(|spent| &spent.at)
+        self.priors.get(record_id)
     }
 
     /// Has the processor fetch the rows that these requests are about, all at once: the rules would wait for each.
@@ -67,7 +53,7 @@ impl ChangedRows {
             positions: self.positions.rows().len(),
             parties: self.parties.rows().len(),
             classes: self.classes.rows().len(),
-            priors: self.priors.rows().len(),
+            priors: self.priors.counts(),
         }
     }
 
@@ -119,17 +105,9 @@ impl ChangedRows {
         absorb(&mut self.positions, &newer.positions);
         absorb(&mut self.parties, &newer.parties);
         absorb(&mut self.classes, &newer.classes);
-        absorb(&mut self.priors, &newer.priors);
+        newer.priors.iter().for_each(|spent| self.priors.put(spent.record_id, spent.at));
         self.erased.extend(newer.erased);
         self.incidents.extend(newer.incidents);
-    }
-}
-
-impl Row for Spent {
-    type Key = RecordId;
-
-    fn key(&self) -> RecordId {
-        self.record_id
     }
 }
 

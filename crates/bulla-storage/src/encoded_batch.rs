@@ -1,6 +1,7 @@
 //! A batch as it travels: its requests are laid out once, and stay those bytes until they are judged.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bulla_ledger::{Act, DecodeError, Payload, Transfer};
 use bytes::Bytes;
@@ -74,7 +75,7 @@ impl EncodedBatch {
     /// All requests, in order.
     #[inline]
     pub fn transfers(&self) -> impl Iterator<Item = Transfer> {
-        self.requests.as_chunks().0.iter().map(decoded)
+        self.transfers_at(0..self.count())
     }
 
     /// Whether a request opens or closes an incident; known without reading any.
@@ -85,6 +86,12 @@ impl EncodedBatch {
     /// The payloads that travel with it, by the places of their requests.
     pub fn payloads(&self) -> &BTreeMap<usize, Payload> {
         &self.payloads
+    }
+
+    /// The requests at places below the count.
+    #[inline]
+    pub(crate) fn transfers_at(&self, places: Range<usize>) -> impl Iterator<Item = Transfer> {
+        self.requests.as_chunks().0[places].iter().map(decoded)
     }
 
     /// The request at a place below the count.

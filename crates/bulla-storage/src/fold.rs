@@ -50,7 +50,6 @@ pub(crate) fn fold(
     let begun = table.leaves.iter().zip(block.leaves.iter()).take(header_place as usize).all(|(ours, its)| ours == its);
     check(begun, || not_the_configuration(block.first_leaf))?;
     table.leaves.reserve_like(&block.leaves);
-    table.rows.priors.reserve(header_place as usize);
     let records = header_place.saturating_sub(table.leaves.len()) as usize;
     record_all(block.leaves.iter_from(table.leaves.len()).take(records), &mut table, base, chain)?;
     for refused in &block.refused {

@@ -7,9 +7,10 @@ use bulla_ledger::{
     Asset, AssetId, Class, ClassId, Party, PartyId, Position, Prior, Record, RecordId, Source, Subject, Transfer,
 };
 
-use crate::changed_rows::{ChangedRows, PriorAt};
+use crate::changed_rows::ChangedRows;
 use crate::error::StorageError;
 use crate::gap::is_in_a_gap;
+use crate::priors::PriorAt;
 use crate::rows::{Rows, Snapshot};
 use crate::stored::{Stored, decode_record};
 use crate::table::{ClosedTable, RecordTable};
@@ -37,16 +38,19 @@ pub(crate) struct Below<'a> {
 }
 
 impl Below<'_> {
-    /// The closed tables in which a record id may be, newest first.
-    fn may_have(&self, record_id: RecordId) -> impl Iterator<Item = &RecordTable> {
-        let closed = self.unstored.iter().rev().filter(move |closed| closed.newest >= Some(record_id));
-        closed.map(|closed| &closed.table)
-    }
-
     /// The newest answer that a closed table in memory has.
     fn newest<T>(&self, of: impl Fn(&RecordTable) -> Option<T>) -> Option<T> {
         self.unstored.iter().rev().find_map(|closed| of(&closed.table))
     }
+}
+
+/// The row that `find` puts in a place.
+#[inline(always)]
+pub(crate) fn returned<T>(
+    find: impl FnOnce(&mut Option<T>) -> Result<(), StorageError>,
+) -> Result<Option<T>, StorageError> {
+    let mut fact = None;
+    find(&mut fact).map(|()| fact)
 }
 
 /// The prior of a record id that this table recorded or refused.
@@ -123,20 +127,35 @@ impl<B: Base> Source for Over<'_, B> {
         Ok(subject.map(|subject| self.table.rows.subject_since(subject)))
     }
 
-    #[inline(always)]
     fn asset(&self, asset_id: AssetId) -> Result<Option<Asset>, StorageError> {
-        match self.table.rows.assets.get(asset_id) {
-            Some(asset) => Ok(Some(*asset)),
-            None => self.base.asset(asset_id),
-        }
+        returned(|fact| self.asset_into(asset_id, fact))
+    }
+
+    fn position(&self, asset_id: AssetId, party_id: PartyId) -> Result<Option<Position>, StorageError> {
+        returned(|fact| self.position_into(asset_id, party_id, fact))
     }
 
     #[inline(always)]
-    fn position(&self, asset_id: AssetId, party_id: PartyId) -> Result<Option<Position>, StorageError> {
-        match self.table.rows.positions.get((asset_id, party_id)) {
-            Some(position) => Ok(Some(*position)),
-            None => self.base.position(asset_id, party_id),
+    fn asset_into(&self, asset_id: AssetId, fact: &mut Option<Asset>) -> Result<(), StorageError> {
+        match self.table.rows.assets.get(asset_id) {
+            Some(asset) => *fact = Some(*asset),
+            None => self.base.asset_into(asset_id, fact)?,
         }
+        Ok(())
+    }
+
+    #[inline(always)]
+    fn position_into(
+        &self,
+        asset_id: AssetId,
+        party_id: PartyId,
+        fact: &mut Option<Position>,
+    ) -> Result<(), StorageError> {
+        match self.table.rows.positions.get((asset_id, party_id)) {
+            Some(position) => *fact = Some(*position),
+            None => self.base.position_into(asset_id, party_id, fact)?,
+        }
+        Ok(())
     }
 
     #[inline(always)]
@@ -166,7 +185,7 @@ impl Source for Below<'_> {
     type Error = StorageError;
 
     fn prior(&self, record_id: RecordId) -> Result<Option<Prior>, StorageError> {
-        let prior = match self.may_have(record_id).find_map(|table| prior_in(table, record_id).transpose()) {
+        let prior = match self.newest(|table| prior_in(table, record_id).transpose()) {
             Some(prior) => Some(prior?),
             None => self.stored.prior(record_id)?,
         };
@@ -212,13 +231,15 @@ impl Source for Below<'_> {
 }
 
 impl Base for Below<'_> {
+    #[inline(always)]
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
-        let in_memory = self.may_have(record_id).any(|table| table.rows.prior(record_id).is_some());
+        let in_memory = self.unstored.iter().any(|closed| closed.table.rows.prior(record_id).is_some());
         Ok(in_memory || self.stored.is_spent(record_id)?)
     }
 }
 
 impl<R: Rows> Base for Stored<'_, R> {
+    #[inline(always)]
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
         let key = record_id.as_bytes();
         let is_in = |of: Of| self.rows.get(of, key).map(|row| row.is_some());

@@ -61,6 +61,7 @@ mod overlay;
 mod packed;
 #[doc(hidden)]
 pub mod planted;
+mod priors;
 mod promise;
 mod proven;
 mod quarantine;

@@ -6,10 +6,10 @@ use bulla_ledger::{
 use bulla_sealing::{Checkpoint, Header, KIND_CONFIG, KIND_HEADER, SignedNote};
 use uuid::Uuid;
 
-use crate::changed_rows::PriorAt;
 use crate::error::StorageError;
 use crate::ledger::{Ledger, State};
 use crate::manifest::{ManifestRow, block_of_leaf, block_of_table};
+use crate::priors::PriorAt;
 use crate::refused::Refused;
 use crate::seal::same_tree;
 use crate::seal_rows::read_seal;

@@ -8,7 +8,7 @@ use bulla_ledger::{
 
 use crate::changed_rows::{ChangedRows, Keyed, TOGETHER};
 use crate::error::StorageError;
-use crate::layers::Base;
+use crate::layers::{Base, returned};
 
 /// Rows as the last closed table left them, those that were asked for lately.
 #[derive(Debug, Default)]
@@ -46,23 +46,21 @@ pub(crate) struct Known<'a, B> {
 
 impl<B> Known<'_, B> {
     /// A row that is kept, or else found below and kept from now on.
-    #[inline]
+    #[inline(always)]
     fn row<V: Row>(
         &self,
         key: V::Key,
+        fact: &mut Option<V>,
         kept: impl Fn(&mut Recent) -> &mut Kept<V>,
         below: impl FnOnce() -> Result<Option<V>, StorageError>,
-    ) -> Result<Option<V>, StorageError> {
+    ) -> Result<(), StorageError> {
         let mut recent = self.recent.borrow_mut();
         let kept = kept(&mut recent);
-        if let Some(row) = kept.rows.get(key) {
-            return Ok(Some(*row));
+        match kept.rows.get(key) {
+            Some(row) => *fact = Some(*row),
+            None => *fact = below()?.inspect(|row| kept.put(*row)),
         }
-        let found = below()?;
-        if let Some(row) = found {
-            kept.put(row);
-        }
-        Ok(found)
+        Ok(())
     }
 }
 
@@ -77,19 +75,32 @@ impl<B: Base> Source for Known<'_, B> {
         self.below.subject(record_id)
     }
 
-    #[inline]
     fn asset(&self, asset_id: AssetId) -> Result<Option<Asset>, StorageError> {
-        self.row(asset_id, |recent| &mut recent.assets, || self.below.asset(asset_id))
+        returned(|fact| self.asset_into(asset_id, fact))
     }
 
-    #[inline]
     fn position(&self, asset_id: AssetId, party_id: PartyId) -> Result<Option<Position>, StorageError> {
-        self.row((asset_id, party_id), |recent| &mut recent.positions, || self.below.position(asset_id, party_id))
+        returned(|fact| self.position_into(asset_id, party_id, fact))
     }
 
-    #[inline]
+    #[inline(always)]
+    fn asset_into(&self, asset_id: AssetId, fact: &mut Option<Asset>) -> Result<(), StorageError> {
+        self.row(asset_id, fact, |recent| &mut recent.assets, || self.below.asset(asset_id))
+    }
+
+    #[inline(always)]
+    fn position_into(
+        &self,
+        asset_id: AssetId,
+        party_id: PartyId,
+        fact: &mut Option<Position>,
+    ) -> Result<(), StorageError> {
+        self.row((asset_id, party_id), fact, |recent| &mut recent.positions, || self.below.position(asset_id, party_id))
+    }
+
+    #[inline(always)]
     fn party(&self, party_id: PartyId) -> Result<Option<Party>, StorageError> {
-        self.row(party_id, |recent| &mut recent.parties, || self.below.party(party_id))
+        returned(|fact| self.row(party_id, fact, |recent| &mut recent.parties, || self.below.party(party_id)))
     }
 
     fn class(&self, class_id: ClassId) -> Result<Option<Class>, StorageError> {
@@ -98,7 +109,7 @@ impl<B: Base> Source for Known<'_, B> {
 }
 
 impl<B: Base> Base for Known<'_, B> {
-    #[inline]
+    #[inline(always)]
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
         self.below.is_spent(record_id)
     }

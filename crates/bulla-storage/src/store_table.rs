@@ -8,13 +8,13 @@ use bulla_sealing::{Checkpoint, Hash, Header};
 
 use crate::block_parts::BlockParts;
 use crate::chain::Charter;
-use crate::changed_rows::{PriorAt, Spent};
 use crate::changes::Changes;
 use crate::erasure::put_erased;
 use crate::error::StorageError;
 use crate::file_sum::FileSum;
 use crate::ledger::Ledger;
 use crate::manifest::{ManifestRow, put_durable};
+use crate::priors::{PriorAt, Spent};
 use crate::refused::Refused;
 use crate::run::Run;
 use crate::scrub::forget_pages;
@@ -55,8 +55,7 @@ impl Ledger {
         let checkpoint = chain.checkpoint(&charter);
         let seal_changes = state.seals.close(&header, &checkpoint);
         let table = std::mem::replace(&mut state.open, next);
-        let newest = table.rows.priors.rows().iter().map(|spent| spent.record_id).max();
-        let closed = Arc::new(ClosedTable { table, newest, header, checkpoint, chain, replay_from, seal_changes });
+        let closed = Arc::new(ClosedTable { table, header, checkpoint, chain, replay_from, seal_changes });
         state.unstored.push_back(Arc::clone(&closed));
         Some(closed)
     }
@@ -196,7 +195,7 @@ pub(crate) fn put_block(
 }
 
 fn put_priors(changes: &mut Changes<'_>, table: &RecordTable) -> Result<(), StorageError> {
-    let (mut recorded, mut refused) = (Vec::with_capacity(table.rows.priors.rows().len()), Vec::new());
+    let (mut recorded, mut refused) = (Vec::with_capacity(table.rows.priors.len()), Vec::new());
     for (record_id, row) in prior_rows(table) {
         match row {
             PriorRow::Leaf(leaf_index) => recorded.push((*record_id.as_bytes(), leaf_index.to_be_bytes())),
@@ -210,9 +209,9 @@ fn put_priors(changes: &mut Changes<'_>, table: &RecordTable) -> Result<(), Stor
     changes.put_all(Of::Refused, &refused)
 }
 
-/// What became of the record ids that were new in a table, in the order in which they came.
+/// What became of the record ids that were new in a table.
 pub(crate) fn prior_rows(table: &RecordTable) -> impl Iterator<Item = (RecordId, PriorRow)> {
-    table.rows.priors.rows().iter().map(|Spent { record_id, at }| {
+    table.rows.priors.iter().map(|Spent { record_id, at }| {
         let row = match at {
             PriorAt::Leaf(leaf_index) => PriorRow::Leaf(*leaf_index),
             PriorAt::Refused(place) => PriorRow::Refused(table.height, Refused::clone(&table.refused[*place])),

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use bulla_ledger::{Asset, Effects, PartyId, Payload, Record, RecordId, Rejection, Transfer};
+use bulla_ledger::{Asset, Effects, PartyId, Payload, Record, Rejection, Transfer};
 use bulla_sealing::{Checkpoint, Hash, Header};
 use uuid::Uuid;
 
 use crate::chain::Chain;
-use crate::changed_rows::{ChangedRows, Counts, PriorAt, Spent};
+use crate::changed_rows::{ChangedRows, Counts};
 use crate::leaves::Leaves;
+use crate::priors::PriorAt;
 use crate::refused::Refused;
 use crate::seal::SealChange;
 
@@ -48,8 +49,6 @@ pub struct Closing {
 #[derive(Debug)]
 pub struct ClosedTable {
     pub(crate) table: RecordTable,
-    /// It has no record id above this one.
-    pub(crate) newest: Option<RecordId>,
     pub(crate) header: Header,
     pub(crate) checkpoint: Checkpoint,
     /// The chain with this table's header as its last link.
@@ -181,7 +180,7 @@ impl RecordTable {
         assert_eq!(record.leaf_index, self.next_leaf(), "a record stands where it says");
         self.leaves.lay(&record.encode());
         self.first_us.get_or_insert(record.time_us);
-        self.put_prior(record.transfer.record_id, PriorAt::Leaf(record.leaf_index));
+        self.rows.priors.put(record.transfer.record_id, PriorAt::Leaf(record.leaf_index));
         if let Some(asset) = asset {
             self.put_asset(*asset, &record.transfer);
         }
@@ -215,7 +214,7 @@ impl RecordTable {
     /// A request refused for good.
     pub(crate) fn refuse(&mut self, transfer: &Transfer, rejection: Rejection, time_us: u64) {
         assert!(rejection.is_final(), "{rejection:?} does not spend an id");
-        self.put_prior(transfer.record_id, PriorAt::Refused(self.refused.len()));
+        self.rows.priors.put(transfer.record_id, PriorAt::Refused(self.refused.len()));
         self.refused.push(Refused { time_us, rejection, transfer: *transfer });
         self.first_us.get_or_insert(time_us);
     }
@@ -278,12 +277,6 @@ impl RecordTable {
         let before = self.rows.incidents.insert(opened, closed);
         assert!(before.is_none_or(|before| before.is_none() && closed.is_some()), "an incident is closed once");
         self.undo.push(Undo::Incident(opened, before));
-    }
-
-    #[inline]
-    fn put_prior(&mut self, record_id: RecordId, at: PriorAt) {
-        let before = self.rows.priors.put(Spent { record_id, at });
-        assert!(before.is_none(), "a record id is used once");
     }
 }
 

@@ -5,10 +5,10 @@ use bulla_sealing::Attestation;
 
 use crate::block_file::Block;
 use crate::chain::Charter;
-use crate::changed_rows::PriorAt;
 use crate::error::StorageError;
 use crate::layers::Memory;
 use crate::manifest::ManifestRow;
+use crate::priors::PriorAt;
 use crate::row_check::KeptRoots;
 use crate::rows::{Rows, Snapshot};
 use crate::seal::checkpoint_of;
@@ -111,14 +111,14 @@ impl<'a> RowAudit<'a> {
         self.table(Of::Erased, rows.erased.iter().map(|(target, notice)| (leaf(target), leaf(notice))))?;
         let incidents = rows.incidents.iter().map(|(opened, closed)| (leaf(opened), leaf(&closed.unwrap_or(NO_LEAF))));
         self.table(Of::Incidents, incidents)?;
-        let refused = rows.priors.rows().iter().filter(|spent| matches!(spent.at, PriorAt::Refused(_))).count() as u64;
+        let refused = rows.priors.iter().filter(|spent| matches!(spent.at, PriorAt::Refused(_))).count() as u64;
         let holdings = self.holdings()?;
         let counts = [
             (Of::Manifest, blocks),
             (Of::BlockOfLeaf, blocks),
             (Of::BlockOfTable, blocks),
             (Of::Subtrees, self.subtrees),
-            (Of::Recorded, rows.priors.rows().len() as u64 - refused),
+            (Of::Recorded, rows.priors.len() as u64 - refused),
             (Of::Refused, refused),
             (Of::Holdings, holdings),
             (Of::Payloads, self.payloads),

@@ -1,7 +1,7 @@
 //! Packed tables: redb takes as long for a row of 28 bytes as for one of 3,000, so many small ones stand in one of its rows.
 //!
 //! ```text
-//!  redb:  key of the first one -> key, value, checksum | key, value, checksum | ...      one page at most, in order
+//!  redb:  key of the first one -> key, value, checksum | key, value, checksum | ...      one page or a few, in order
 //! ```
 //! Each has the checksum that it would have alone, so damage is found, told and mended as that of any other row. One whose
 //! key is damaged hides no other: where a row does not stand in its place, they are looked through from the first to the last.
@@ -104,13 +104,13 @@ impl Packed {
         };
         let start = first.as_ref().map_or(range.0, |(key, _)| Bound::Included(key.value()));
         let packs = table.range::<&[u8]>((start, range.1))?;
-        Ok(packs.flat_map(move |pack| match pack {
-            Ok((_, pack)) => {
-                let within = self.rows(pack.value()).filter(|(key, _)| RangeBounds::<[u8]>::contains(&range, *key));
-                within.map(|(key, stored)| Ok((key.to_vec(), stored.to_vec()))).collect()
-            }
-            Err(error) => vec![Err(error)],
-        }))
+        let within = packs.map_ok(move |(_, pack)| {
+            (0..self.rows(pack.value()).count()).filter_map(move |place| {
+                let (key, stored) = self.row(pack.value(), place)?;
+                RangeBounds::<[u8]>::contains(&range, key).then(|| (key.to_vec(), stored.to_vec()))
+            })
+        });
+        Ok(within.flatten_ok())
     }
 
     /// The highest key.
@@ -133,7 +133,7 @@ impl Packed {
             let (here, later) = changes.split_at(end);
             changes = later;
             let changed = self.changed(&pack, here);
-            let packs = changed.chunks(self.pack_bytes(changed.len(), next.is_none()));
+            let packs = changed.chunks(self.pack_bytes(changed.len(), here.len(), next.is_none()));
             // Under a damaged key, all rows of a pack would stand where nobody looks for them.
             let mut packs = packs.map(|pack| (self.first_whole(pack).unwrap_or(&pack[..self.key]), pack)).peekable();
             if packs.peek().is_none_or(|(first, _)| *first != key) {
@@ -175,10 +175,12 @@ impl Packed {
         changed
     }
 
-    /// Into packs of what length so many bytes are divided.
-    fn pack_bytes(self, bytes: usize, are_last: bool) -> usize {
+    /// Into packs of what length so many bytes are divided, in which so many rows have changed.
+    fn pack_bytes(self, bytes: usize, changes: usize, are_last: bool) -> usize {
+        // Where every page would be written anyway, several cost little more than one. A change that comes alone parts them again.
+        let is_busy = changes >= BUSY_CHANGES * bytes.div_ceil(PACK_BYTES_MAX);
         let row = self.key + self.stored;
-        let (rows, rows_max) = (bytes / row, PACK_BYTES_MAX / row);
+        let (rows, rows_max) = (bytes / row, if is_busy { BUSY_PACK_BYTES_MAX } else { PACK_BYTES_MAX } / row);
         // Keys in order of time come behind all others, and none comes between them later: no room is left there.
         match are_last {
             true => rows_max * row,
@@ -218,6 +220,9 @@ impl Place {
 
 /// With its key and what redb adds, it fills a page.
 const PACK_BYTES_MAX: usize = 3_600;
+/// Eight pages, where so many rows change at once for each.
+const BUSY_PACK_BYTES_MAX: usize = 32_600;
+const BUSY_CHANGES: usize = 3;
 
 #[cfg(test)]
 mod tests {
@@ -295,14 +300,26 @@ mod tests {
             for first in (0..60_000).step_by(1_000) {
                 change(table, first..first + 1_000, Some([0; 8]));
             }
-            assert_eq!(table.len().unwrap(), 60_000_u64.div_ceil(3_600 / 28));
+            assert_eq!(table.len().unwrap(), 60_000_u64.div_ceil(32_600 / 28));
+        });
+    }
+
+    #[test]
+    fn a_long_pack_stays_while_many_of_its_rows_change_and_is_parted_into_pages_by_one_alone() {
+        in_table(|table| {
+            change(table, 0..1_000, Some([0; 8]));
+            change(table, (0..1_000).step_by(10), Some([1; 8]));
+            assert_eq!(table.len().unwrap(), 1);
+            change(table, [500].into_iter(), Some([2; 8]));
+            assert_eq!(table.len().unwrap(), 1_000_u64.div_ceil(3_600 / 28));
+            assert_eq!(within(table, (Bound::Unbounded, Bound::Unbounded)).len(), 1_000);
         });
     }
 
     #[test]
     fn a_key_that_damage_has_made_low_takes_no_rows_with_it_when_their_pack_is_written() {
         in_table(|table| {
-            change(table, 0..300, Some([0; 8]));
+            (0..300).for_each(|number| change(table, [number].into_iter(), Some([0; 8])));
             let mut pack = table.last().unwrap().unwrap().1.value().to_vec();
             pack[10 * 28] ^= 1;
             table.insert(&key(256)[..], &pack[..]).unwrap();

@@ -21,7 +21,7 @@ pub(crate) struct Block {
     pub(crate) ledger_id: Uuid,
     pub(crate) height: u64,
     pub(crate) first_leaf: u64,
-    /// The last one is the header.
+    /// The last one is the header. Their hashes were made of their bytes, never taken from a file.
     pub(crate) leaves: Leaves,
     pub(crate) refused: Vec<Refused>,
 }

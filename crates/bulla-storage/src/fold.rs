@@ -52,6 +52,8 @@ pub(crate) fn fold(
     table.leaves.reserve_like(&block.leaves);
     let records = header_place.saturating_sub(table.leaves.len()) as usize;
     record_all(block.leaves.iter_from(table.leaves.len()).take(records), &mut table, base, chain)?;
+    // They were hashed when the block was read. That ours are the same bytes is seen below.
+    table.leaves.hashes.extend(block.leaves.hashes.iter().skip(table.leaves.hashes.len()).take(records));
     for refused in &block.refused {
         let record_id = refused.transfer.record_id;
         check(!Over { table: &table, base }.is_spent(record_id)?, || format!("record id {record_id} is used twice"))?;
@@ -66,7 +68,7 @@ pub(crate) fn fold(
     Ok((table, header))
 }
 
-/// As when requests are applied: some are read and their rows fetched, and their leaves hashed while the processor still has them.
+/// As when requests are applied: some are read and their rows fetched.
 fn record_all<'a>(
     mut leaves: impl Iterator<Item = &'a [u8]>,
     table: &mut RecordTable,
@@ -84,7 +86,6 @@ fn record_all<'a>(
         table.rows.fetch(transfers.clone());
         base.fetch(transfers);
         read.iter().try_for_each(|read| record(read, table, base, chain, &mut judge))?;
-        table.leaves.hash();
     }
 }
 

@@ -93,8 +93,10 @@ impl States {
             changes.push(undone.block(stored, height)?);
         }
         let mut states = Self { height: first.checked_sub(1), ..Self::default() };
-        let values = undone.values(stored)?;
-        states.now.replace(&values);
+        let mut values = undone.values(stored)?;
+        // Neighbours in the map are then neighbours in memory, and are hashed while the processor still has them.
+        values.sort_unstable_by_key(|(key, _)| *key);
+        values.chunks(LOADED_TOGETHER).for_each(|values| states.now.replace(values));
         if states.now.size() as usize != values.len() {
             return Err(StorageError::corrupt("the rows of assets and positions", "two of them are of the same thing"));
         }
@@ -187,9 +189,14 @@ impl Undone {
     /// Keys and values of all states at that time.
     fn values<R: Rows>(&self, stored: &Stored<'_, R>) -> Result<Vec<(Hash, Hash)>, StorageError> {
         let mut states: Vec<State> = self.states.values().flatten().copied().collect();
+        let mut values = Vec::new();
         let mut add = |chain: Chain, state: State| {
             if !self.states.contains_key(&chain) {
                 states.push(state);
+            }
+            if states.len() >= LOADED_TOGETHER {
+                values.extend(changes_of(states.iter().copied()));
+                states.clear();
             }
         };
         stored.rows.each(Of::Assets, |key, row| {
@@ -206,7 +213,8 @@ impl Undone {
             add((position.asset_id, Some(position.party_id)), State::Position(position));
             Ok(())
         })?;
-        Ok(changes_of(states.iter().copied()))
+        values.extend(changes_of(states.iter().copied()));
+        Ok(values)
     }
 }
 
@@ -223,6 +231,9 @@ fn chains(record: &Record) -> impl Iterator<Item = Chain> + use<> {
 fn misfit(record: &Record, detail: &str) -> StorageError {
     StorageError::corrupt(format!("the state that leaf {} led to", record.leaf_index), detail)
 }
+
+/// States that are hashed at once when the map is made again.
+const LOADED_TOGETHER: usize = 2_048;
 
 /// Most updates kept apart.
 const UPDATES_MAX: usize = 16;

@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-use bulla_ledger::Transfer;
+use bulla_ledger::{AssetId, RecordId, Transfer};
 use bulla_storage::{Answer, Ledger, Store};
+use uuid::Uuid;
 
-use crate::node::{LOG, Node, asset_id, attestation, opening_items, options, party_id, plain, record_id};
+use crate::node::{LOG, Node, asset_id, attestation, class_id, opening_items, options, party_id, plain, record_id};
 
 /// What a restart finds when the process is killed now: the files as they are, with the store still open.
 fn killed(node: &Node) -> (tempfile::TempDir, Store) {
@@ -138,4 +139,19 @@ fn a_table_dropped_by_a_reset_is_not_stored() {
     assert_eq!(node.ledger().store(&[closed]).unwrap(), []);
     assert_eq!(node.ledger().durable().height, Some(0));
     node.close_and_store(4_000);
+}
+
+#[test]
+fn more_states_than_are_hashed_at_once_come_back_under_the_root_that_was_sealed() {
+    let mut node = Node::new(1);
+    let known = [Transfer::enroll(record_id(1), party_id(1)), Transfer::define(record_id(2), class_id(1), false, 0)];
+    let register = |id| Transfer::register(RecordId(id), AssetId(id), class_id(1), party_id(1));
+    let assets = (1..=5_000).map(|number| register(Uuid::from_u64_pair(77, number)));
+    node.apply(1_000, known.into_iter().chain(assets).map(plain).collect());
+    let sealed = node.close_and_store(2_000);
+    node.ledger().attest(0, &attestation(1, sealed.checkpoint())).unwrap();
+    node.close_and_store(3_000);
+    node.reopen();
+    assert_eq!((node.ledger().sealed_height(), node.ledger().state_count()), (Some(0), 5_000));
+    assert_eq!(node.close(4_000).header().state_root, sealed.header().state_root);
 }

@@ -20,6 +20,9 @@ use crate::transport::{Lane, NodeId, Transport};
 /// Bytes of a block that travel in one message.
 pub(crate) const PIECE_BYTES: u32 = 1 << 20;
 
+/// Room is made for so much of what a peer announces, before any of it has come.
+const BELIEVED_BYTES_MAX: u64 = 64 << 20;
+
 /// How long one piece may take.
 const PIECE: Duration = Duration::from_secs(30);
 
@@ -136,7 +139,7 @@ pub(crate) async fn fetch_whole(
             return Err(fetch(AskError::Failed(format!("unexpected answer {other:?}"))));
         }
     };
-    let mut whole = Vec::new();
+    let mut whole = Vec::with_capacity(length.min(BELIEVED_BYTES_MAX) as usize);
     while (whole.len() as u64) < length {
         let request = Request::Piece { height, part, offset: whole.len() as u64, length: PIECE_BYTES };
         match ask(transport, from, &request).await.map_err(fetch)? {

@@ -67,7 +67,7 @@ impl Refill<'_> {
         verified: mpsc::Sender<Option<CheckedBlock>>,
     ) -> Result<(), NotYet> {
         let ledger = self.rebuild.store.ledger();
-        let mut came = false;
+        let mut came = None;
         for height in lacking.sides.clone() {
             while !self.rebuild.store.has_room().map_err(wrong)? {
                 if verified.is_closed() {
@@ -80,19 +80,15 @@ impl Refill<'_> {
             self.rebuild.tell(format!("block {height} of {} to be verified", lacking.sides.end - 1));
             let mut block = None;
             if lacking.blocks.contains(&height) {
-                // The next one comes meanwhile. If it does not, that is told when it is its turn.
+                // The next one comes into memory meanwhile. If it does not, that is told when it is its turn.
                 let next = async {
                     let is_lacking = lacking.blocks.contains(&(height + 1)) && !ledger.is_staged(height + 1);
-                    is_lacking && self.stage(first, height + 1).await.is_ok()
+                    if is_lacking { self.blocks.fetch(first, height + 1).await.ok() } else { None }
                 };
                 let (fetched, next_came) = tokio::join!(self.fetch_block(first, height, &log, came), next);
-                if fetched.is_err() && next_came {
-                    // At the next attempt it would pass for one of this server's own.
-                    ledger.unstage(height + 1).map_err(wrong)?;
-                }
                 let (from, fetched) = fetched?;
                 (log, came) = (fetched.log.clone(), next_came);
-                if !came {
+                if came.is_none() {
                     first = from;
                 }
                 block = Some(fetched);
@@ -107,15 +103,15 @@ impl Refill<'_> {
         Ok(())
     }
 
-    /// Stages a block, unless it just `came` from `first`, and verifies it. Tells who had a good one.
+    /// Fetches a block, unless it just `came` from `first`, stages and verifies it. Tells who had a good one.
     async fn fetch_block(
         &self,
         first: NodeId,
         height: u64,
         before: &Frontier,
-        came: bool,
+        mut came: Option<Vec<u8>>,
     ) -> Result<(NodeId, CheckedBlock), NotYet> {
-        if !came && self.rebuild.store.ledger().is_staged(height) {
+        if came.is_none() && self.rebuild.store.ledger().is_staged(height) {
             self.fetch_side(first, height).await.map_err(pulled)?;
             match self.check(height, before).await {
                 Ok(block) if block.proof == StagedProof::Sealed => return Ok((first, block)),
@@ -128,7 +124,7 @@ impl Refill<'_> {
         }
         let mut why = NotYet::Wait("another server that answers".into());
         for peer in std::iter::once(first).chain(self.rebuild.peers().filter(|peer| *peer != first)) {
-            why = match self.fetch_from(peer, height, before, came && peer == first).await {
+            why = match self.fetch_from(peer, height, before, came.take()).await {
                 Ok(block) => match block.proof {
                     StagedProof::Sealed | StagedProof::Agreed => return Ok((peer, block)),
                     StagedProof::TooFew(few) => NotYet::Wait(format!("more signatures of block {height}: {few}")),
@@ -147,13 +143,15 @@ impl Refill<'_> {
         peer: NodeId,
         height: u64,
         before: &Frontier,
-        came: bool,
+        came: Option<Vec<u8>>,
     ) -> Result<CheckedBlock, PullError> {
         let is_old = self.sides.has(peer, height);
         self.fetch_side(peer, height).await?;
-        if !came {
-            self.stage(peer, height).await?;
-        }
+        let file = match came {
+            Some(file) => file,
+            None => self.blocks.fetch(peer, height).await?,
+        };
+        self.rebuild.blocking(move |store| stage(store.ledger(), height, &file)).await?;
         let block = self.check(height, before).await?;
         if !(is_old && matches!(block.proof, StagedProof::TooFew(_))) {
             return Ok(block);
@@ -161,11 +159,6 @@ impl Refill<'_> {
         // Its signatures may have become more since the run that brought them.
         self.fetch_side(peer, height).await?;
         Ok(self.check(height, before).await?)
-    }
-
-    async fn stage(&self, peer: NodeId, height: u64) -> Result<(), PullError> {
-        let block = self.blocks.fetch(peer, height).await?;
-        Ok(self.rebuild.blocking(move |store| stage(store.ledger(), height, &block)).await?)
     }
 
     async fn fetch_side(&self, peer: NodeId, height: u64) -> Result<(), PullError> {

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use bulla_node::{CertifiedInstance, Lane, NodeId, PeerHandler};
 use bytes::Bytes;
 use metrics::gauge;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 
-use super::READ_BUFFER_BYTES;
 use super::frame::{BODY_BYTES_MAX, Frame, Kind, read_frame, write_frame};
 use super::security::Secured;
 use crate::counted::Counted;
@@ -45,8 +44,7 @@ struct Requests<'a> {
 }
 
 impl Requests<'_> {
-    async fn take(&self, reader: impl AsyncRead + Unpin, handlers: &mut JoinSet<()>) -> String {
-        let mut reader = BufReader::with_capacity(READ_BUFFER_BYTES, reader);
+    async fn take(&self, mut reader: impl AsyncRead + Unpin, handlers: &mut JoinSet<()>) -> String {
         let room = Arc::new(Semaphore::new(handlers_max(self.lane)));
         loop {
             let frame = match read_frame(&mut reader, BODY_BYTES_MAX).await {

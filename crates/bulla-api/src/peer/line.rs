@@ -7,7 +7,7 @@ use std::time::Duration;
 use bulla_node::config::Address;
 use bulla_node::{CertifiedInstance, Lane, NodeId, TransportError};
 use bytes::Bytes;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, MissedTickBehavior};
@@ -17,7 +17,7 @@ use super::frame::{BODY_BYTES_MAX, Frame, FrameError, Kind, read_frame, write_fr
 use super::hello::Hello;
 use super::security::{PeerStream, Secured, refused_or_unreachable};
 use super::sent::Sent;
-use super::{HELLO_BODY_BYTES_MAX, LocalNode, PeerSecurity, READ_BUFFER_BYTES};
+use super::{HELLO_BODY_BYTES_MAX, LocalNode, PeerSecurity};
 
 /// A request on its way, and where its answer is wanted.
 pub(super) struct Call {
@@ -238,8 +238,7 @@ async fn send_calls(
     TransportError::Unreachable("the transport is shutting down".to_owned())
 }
 
-async fn take_answers(reader: impl AsyncRead + Unpin, lane: Lane, sent: &Mutex<Sent>) -> TransportError {
-    let mut reader = BufReader::with_capacity(READ_BUFFER_BYTES, reader);
+async fn take_answers(mut reader: impl AsyncRead + Unpin, lane: Lane, sent: &Mutex<Sent>) -> TransportError {
     loop {
         let frame = match read_frame(&mut reader, BODY_BYTES_MAX).await {
             Ok(frame) if frame.lane == lane => frame,

@@ -90,6 +90,3 @@ pub enum PeerSetupError {
 
 // A hello, or a sentence that refuses one: all that is read of a stranger.
 const HELLO_BODY_BYTES_MAX: usize = 1024;
-
-// Small frames are read many at a time; a body longer than this is read straight into its place.
-const READ_BUFFER_BYTES: usize = 64 * 1024;

@@ -12,7 +12,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -133,7 +133,10 @@ impl fmt::Debug for PeerTls {
     }
 }
 
-/// A connection to a peer, with or without TLS.
+/// What is read of a socket at once.
+const READ_BUFFER_BYTES: usize = 128 << 10;
+
+/// A connection to a peer, with or without TLS. Reading it is buffered.
 pub(super) type PeerStream = Box<dyn ReadWrite>;
 
 pub(super) trait ReadWrite: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -184,10 +187,10 @@ impl PeerSecurity {
     /// Secures a connection that this end made, and makes sure that the other end is `node`.
     pub(super) async fn secure(&self, socket: TcpStream, node: LocalNode) -> Result<Secured, TransportError> {
         match self {
-            PeerSecurity::Insecure => Ok(Secured { stream: Box::new(socket), proof: Proof::Loopback }),
+            PeerSecurity::Insecure => Ok(Secured { stream: Box::new(buffered(socket)), proof: Proof::Loopback }),
             PeerSecurity::Tls(tls) => {
                 let connector = TlsConnector::from(tls.client.clone());
-                match connector.connect(server_name(node), socket).await {
+                match connector.connect(server_name(node), buffered(socket)).await {
                     Ok(stream) => Ok(Secured { proof: Proof::shown_in(stream.get_ref().1), stream: Box::new(stream) }),
                     Err(error) => Err(refused_or_unreachable(&error)),
                 }
@@ -202,10 +205,10 @@ impl PeerSecurity {
             PeerSecurity::Tls(tls) => {
                 let acceptor = TlsAcceptor::from(tls.server.clone());
                 let stream = acceptor
-                    .accept(socket)
+                    .accept(buffered(socket))
                     .into_fallible()
                     .await
-                    .map_err(|(error, socket)| Unsecured { why: error.to_string(), socket })?;
+                    .map_err(|(error, socket)| Unsecured { why: error.to_string(), socket: socket.into_inner() })?;
                 Ok(Secured { proof: Proof::shown_in(stream.get_ref().1), stream: Box::new(stream) })
             }
         }
@@ -223,9 +226,16 @@ pub(super) fn refused_or_unreachable(error: &std::io::Error) -> TransportError {
     }
 }
 
+/// The buffer stands below TLS, which by itself asks the operating system for 4 KiB at a time.
+fn buffered(socket: TcpStream) -> BufReader<TcpStream> {
+    BufReader::with_capacity(READ_BUFFER_BYTES, socket)
+}
+
 fn accept_loopback(socket: TcpStream) -> Result<Secured, Unsecured> {
     match socket.peer_addr() {
-        Ok(address) if address.ip().is_loopback() => Ok(Secured { stream: Box::new(socket), proof: Proof::Loopback }),
+        Ok(address) if address.ip().is_loopback() => {
+            Ok(Secured { stream: Box::new(buffered(socket)), proof: Proof::Loopback })
+        }
         _ => Err(Unsecured { why: "plaintext from beyond loopback".to_owned(), socket }),
     }
 }

@@ -82,6 +82,17 @@ impl StateMap {
         map
     }
 
+    /// The map of these keys and values, in any order; of one key the last value counts. Neighbours in the map are neighbours in
+    /// memory, and are hashed while the processor still has them.
+    ///
+    /// # Panics
+    /// As [`StateMap::update`].
+    pub fn of(content: &[(Hash, Hash)]) -> StateMap {
+        let mut map = StateMap::new();
+        Update::new(&mut map, None).set_by_regions(content);
+        map
+    }
+
     /// Root of the map.
     pub fn root(&self) -> Hash {
         *self.hash(ROOT)
@@ -109,7 +120,8 @@ impl StateMap {
     }
 
     /// As [`StateMap::replace`], and first the values of keys that need not be looked for: keys are numbered from 0, in the order
-    /// in which they came. That is so of a map to which [`StateMap::update`] has added none, for that takes them in another order.
+    /// in which they came. That is so of a map to which neither [`StateMap::of`] nor [`StateMap::update`] has added any,
+    /// for those take them in another order.
     ///
     /// # Panics
     /// When no key has such a number.

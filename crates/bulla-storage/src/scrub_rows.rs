@@ -222,8 +222,7 @@ impl RowWalk {
     fn states_end(&mut self, walk: &Walk) -> Option<Finding> {
         let states = std::mem::take(&mut self.states);
         let header = walk.last_header.as_ref().filter(|_| !self.states_are_wrong)?;
-        let mut map = StateMap::new();
-        map.replace(&states);
+        let map = StateMap::of(&states);
         if map.size() as usize == states.len() && map.root() == header.state_root {
             return None;
         }

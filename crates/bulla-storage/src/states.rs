@@ -92,11 +92,8 @@ impl States {
         for height in (first..blocks).rev() {
             changes.push(undone.block(stored, height)?);
         }
-        let mut states = Self { height: first.checked_sub(1), ..Self::default() };
-        let mut values = undone.values(stored)?;
-        // Neighbours in the map are then neighbours in memory, and are hashed while the processor still has them.
-        values.sort_unstable_by_key(|(key, _)| *key);
-        values.chunks(LOADED_TOGETHER).for_each(|values| states.now.replace(values));
+        let values = undone.values(stored)?;
+        let mut states = Self { now: StateMap::of(&values), height: first.checked_sub(1), updates: BTreeMap::new() };
         if states.now.size() as usize != values.len() {
             return Err(StorageError::corrupt("the rows of assets and positions", "two of them are of the same thing"));
         }

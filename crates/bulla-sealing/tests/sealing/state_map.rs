@@ -175,6 +175,16 @@ fn thousands_of_changes_at_once_do_what_a_few_do() {
 }
 
 #[test]
+fn a_map_that_is_made_at_once_has_the_last_value_of_each_key() {
+    for keys in [0, 1, 5_000] {
+        let with = |value| (0..keys).map(move |number| (key(number), state_value(&[value])));
+        let map = StateMap::of(&Vec::from_iter(with(1).chain(with(2))));
+        let last = Vec::from_iter(BTreeMap::from_iter(with(2)));
+        assert_eq!((map.size() as usize, map.root()), (last.len(), naive_root(&last, 0)));
+    }
+}
+
+#[test]
 fn keys_that_differ_in_their_last_bit_alone_are_two() {
     let leaves =
         [0, 1].map(|last| (Hash(std::array::from_fn(|at| if at == 31 { last } else { 7 })), state_value(&[last])));

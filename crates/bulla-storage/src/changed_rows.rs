@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use bulla_ledger::{Asset, Class, Party, Position, Record, RecordId, Row, State, Transfer, UniqueState};
+use bulla_ledger::{Asset, Class, Party, Position, Record, Row, State, Transfer, UniqueState};
 
-use crate::priors::{PriorAt, PriorCounts, Priors};
+use crate::priors::{PriorCounts, Priors};
 
 /// Rows in the order in which they came, which is the same on all servers.
 pub(crate) type Keyed<T> = bulla_ledger::Keyed<T, foldhash::fast::RandomState>;
@@ -34,12 +34,6 @@ pub(crate) struct Counts {
 }
 
 impl ChangedRows {
-    /// What became of a record id.
-    #[inline(always)]
-    pub(crate) fn prior(&self, record_id: RecordId) -> Option<&PriorAt> {
-        self.priors.get(record_id)
-    }
-
     /// Has the processor fetch the rows that these requests are about, all at once: the rules would wait for each.
     pub(crate) fn fetch<'a>(&self, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
         self.priors.fetch(transfers.clone().map(|transfer| transfer.record_id));

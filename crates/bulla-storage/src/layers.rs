@@ -55,7 +55,7 @@ pub(crate) fn returned<T>(
 
 /// The prior of a record id that this table recorded or refused.
 pub(crate) fn prior_in(table: &RecordTable, record_id: RecordId) -> Result<Option<Prior>, StorageError> {
-    Ok(match table.rows.prior(record_id) {
+    Ok(match table.rows.priors.get(record_id) {
         Some(PriorAt::Leaf(leaf_index)) => {
             let leaf = table.leaf(*leaf_index).expect("a prior's leaf is in its table");
             let transfer = decode_record(*leaf_index, leaf)?.transfer;
@@ -72,7 +72,7 @@ pub(crate) fn prior_in(table: &RecordTable, record_id: RecordId) -> Result<Optio
 
 /// The record under an id, if it is in this table.
 fn subject_in(table: &RecordTable, record_id: RecordId) -> Result<Option<Subject>, StorageError> {
-    match table.rows.prior(record_id) {
+    match table.rows.priors.get(record_id) {
         Some(PriorAt::Leaf(leaf_index)) => {
             let leaf = table.leaf(*leaf_index).expect("a prior's leaf is in its table");
             Ok(Some(Subject::of(&decode_record(*leaf_index, leaf)?)))
@@ -177,7 +177,7 @@ impl<B: Base> Source for Over<'_, B> {
 impl<B: Base> Base for Over<'_, B> {
     #[inline(always)]
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
-        Ok(self.table.rows.prior(record_id).is_some() || self.base.is_spent(record_id)?)
+        Ok(self.table.rows.priors.get(record_id).is_some() || self.base.is_spent(record_id)?)
     }
 }
 
@@ -233,7 +233,7 @@ impl Source for Below<'_> {
 impl Base for Below<'_> {
     #[inline(always)]
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
-        let in_memory = self.unstored.iter().any(|closed| closed.table.rows.prior(record_id).is_some());
+        let in_memory = self.unstored.iter().any(|closed| closed.table.rows.priors.get(record_id).is_some());
         Ok(in_memory || self.stored.is_spent(record_id)?)
     }
 }
@@ -273,7 +273,7 @@ impl Source for Memory {
     }
 
     fn subject(&self, record_id: RecordId) -> Result<Option<Subject>, StorageError> {
-        let Some(PriorAt::Leaf(leaf_index)) = self.rows.prior(record_id).copied() else {
+        let Some(PriorAt::Leaf(leaf_index)) = self.rows.priors.get(record_id).copied() else {
             return Ok(None);
         };
         let subject = Subject {
@@ -305,7 +305,7 @@ impl Source for Memory {
 
 impl Base for Memory {
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
-        Ok(self.rows.prior(record_id).is_some())
+        Ok(self.rows.priors.get(record_id).is_some())
     }
 
     fn fetch<'a>(&self, transfers: impl Iterator<Item = &'a Transfer> + Clone) {

@@ -281,7 +281,7 @@ impl State {
 
     fn find(&self, blocks: &Blocks, record_id: RecordId) -> Result<Option<PriorRow>, StorageError> {
         for table in self.tables() {
-            match table.rows.prior(record_id) {
+            match table.rows.priors.get(record_id) {
                 Some(PriorAt::Leaf(leaf_index)) => return Ok(Some(PriorRow::Leaf(*leaf_index))),
                 Some(PriorAt::Refused(place)) => {
                     return Ok(Some(PriorRow::Refused(table.height, table.refused[*place].clone())));

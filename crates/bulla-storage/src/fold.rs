@@ -8,6 +8,7 @@ use crate::chain::{Chain, Charter};
 use crate::changed_rows::TOGETHER;
 use crate::error::StorageError;
 use crate::layers::{Base, Over};
+use crate::priors::PriorCounts;
 use crate::states::changed;
 use crate::table::RecordTable;
 
@@ -51,6 +52,7 @@ pub(crate) fn fold(
     check(begun, || not_the_configuration(block.first_leaf))?;
     table.leaves.reserve_like(&block.leaves);
     let records = header_place.saturating_sub(table.leaves.len()) as usize;
+    table.rows.priors.reserve(PriorCounts::rising(records));
     record_all(block.leaves.iter_from(table.leaves.len()).take(records), &mut table, base, chain)?;
     // They were hashed when the block was read. That ours are the same bytes is seen below.
     table.leaves.hashes.extend(block.leaves.hashes.iter().skip(table.leaves.hashes.len()).take(records));

@@ -113,6 +113,13 @@ impl Priors {
     }
 }
 
+impl PriorCounts {
+    /// So many that come in order.
+    pub(crate) fn rising(rising: usize) -> Self {
+        Self { rising, late: 0 }
+    }
+}
+
 impl Row for Spent {
     type Key = RecordId;
 

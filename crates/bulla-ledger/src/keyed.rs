@@ -1,7 +1,7 @@
 //! Rows in memory that are found by their keys, many at once.
 
 use std::hash::{BuildHasher, Hash};
-use std::hint::{black_box, select_unpredictable};
+use std::hint::black_box;
 use std::mem::replace;
 
 use crate::{Asset, AssetId, Class, ClassId, Party, PartyId, Position, RecordId, Transfer};
@@ -72,15 +72,9 @@ impl<T: Row, S: BuildHasher> Keyed<T, S> {
         let mut found = Vec::with_capacity(keys.size_hint().1.unwrap_or_default());
         keys.for_each(|key| found.push(self.hash(key)));
         black_box(found.iter().fold(0, |read, hash| read ^ self.slots[self.home(*hash)].hash));
-        for hash in &mut found {
-            // Nearly all stand in one of their first two slots, and no processor foresees in which.
-            let place = self.home(*hash);
-            let [first, second] = [place, (place + 1) & (self.slots.len() - 1)].map(|place| self.slots[place]);
-            let slot = select_unpredictable(first.hash == *hash, first, second);
-            *hash = select_unpredictable(slot.hash == *hash, slot.number, 0);
-        }
-        for row in found.into_iter().filter_map(|number| self.rows.get(number as usize)) {
-            black_box(*row);
+        found.retain_mut(|hash| self.probe(*hash, |_| true).map(|place| *hash = self.slots[place].number).is_ok());
+        for number in found {
+            black_box(self.rows[number as usize]);
         }
     }
 

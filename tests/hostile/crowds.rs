@@ -11,6 +11,10 @@ use crate::{PROGRAM, metric};
 
 const CROWD: u32 = 10_000;
 
+/// Two after every 500 of the crowd, and two for metrics. Each may take a place: a client connects again if its last connection
+/// is not free yet, and the server may not have heard yet that it hung up.
+const HONEST_REQUESTS: f64 = (2 * CROWD / 500 + 2) as f64;
+
 /// What a process has open beside a crowd.
 const OTHER_FILES: u32 = 512;
 
@@ -29,7 +33,9 @@ async fn ten_thousand_silent_callers_keep_nobody_out() {
 
     let _crowd = crowd_of(&cluster, crowd).await;
     let connected = metric(&cluster, "bulla_connections").await;
-    assert!(connected >= f64::from(crowd - 1), "every place but that of the last honest caller is taken: {connected}");
+    let sent_away = metric(&cluster, "bulla_connections_sent_away_total").await;
+    assert!(connected + sent_away > f64::from(crowd), "all were let in: {connected}, and {sent_away} who gave way");
+    assert!((1.0..=HONEST_REQUESTS).contains(&sent_away), "they gave way to honest callers only: {sent_away}");
     for _ in 0..50 {
         Honest::of(&cluster).call(Stage::Recorded).await;
     }

@@ -5,6 +5,7 @@
 //! ```
 
 mod bulla;
+mod calm;
 mod etcd;
 mod failure;
 mod figures;

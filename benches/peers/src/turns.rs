@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
+use crate::calm;
 use crate::failure::Failure;
 use crate::figures::Figures;
 use crate::programs::Programs;
@@ -28,9 +29,7 @@ impl Turns {
             for (work, result) in &mut turns.0 {
                 let Ok(figures) = result else { continue };
                 tell(&format!("turn {turn} of {repeat}: {work}"));
-                let limit = Duration::from_secs(seconds) * 10 + PATIENCE;
-                let run = timeout(limit, work.run(programs, seconds)).await;
-                match run.unwrap_or_else(|_| Err(Failure(format!("it was not done in {limit:?}")))) {
+                match run(*work, seconds, programs, &tell).await {
                     Ok(one) => {
                         tell(&format!("  {one}"));
                         figures.push(one);
@@ -54,6 +53,16 @@ impl Turns {
         let (_, result) = found.expect("figures are asked for of rows that took their turns");
         result.as_deref()
     }
+}
+
+/// One run, once the one before has had its effects.
+async fn run(work: Work, seconds: u64, programs: &Programs, tell: impl Fn(&str)) -> Result<Figures, Failure> {
+    if !calm::disk().await? {
+        tell("  the disk goes on stalling, and that is part of this figure");
+    }
+    let limit = Duration::from_secs(seconds) * 10 + PATIENCE;
+    let run = timeout(limit, work.run(programs, seconds)).await;
+    run.unwrap_or_else(|_| Err(Failure(format!("it was not done in {limit:?}"))))
 }
 
 /// For what comes before and after the measured time, such as a million assets that have to be there first.

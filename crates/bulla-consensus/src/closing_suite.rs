@@ -48,3 +48,34 @@ async fn a_table_with_enough_records_closes_at_once_unless_another_one_waits_to_
     assert!(closes_after(node, 2_000, enough).await < half_its_age);
     assert!(closes_after(node, 3_000, enough).await > half_its_age, "the one before lacks a signature");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_rest_of_a_load_does_not_have_to_grow_old_and_what_comes_after_it_does() {
+    let (servers, leader) = start_all(&LocalNetwork::default(), 400).await;
+    let node = &servers[leader as usize - 1].node;
+    let half_its_age = Duration::from_millis(node.engine.settings.table_age_ms_max / 2);
+    settled(node).await;
+    closes_after(node, 1_000, node.engine.settings.table_records_enough).await;
+
+    assert!(closes_after(node, 2_000, 1).await < half_its_age);
+    assert!(closes_after(node, 3_000, 1).await > half_its_age);
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_table_closes_early_for_a_load_that_leaves_no_rest_or_goes_on() {
+    let (servers, leader) = start_all(&LocalNetwork::default(), 400).await;
+    let node = &servers[leader as usize - 1].node;
+    let age = Duration::from_millis(node.engine.settings.table_age_ms_max);
+    let open_height = || node.engine.store.ledger().open_table().height;
+    settled(node).await;
+    closes_after(node, 1_000, node.engine.settings.table_records_enough).await;
+    let height = open_height();
+
+    sleep(2 * age).await;
+    assert_eq!(open_height(), height, "it left no rest");
+    for number in 2_000..2_010 {
+        enroll(node, number).await.unwrap();
+        sleep(age / 20).await;
+    }
+    assert_eq!(open_height(), height, "it goes on");
+}

@@ -39,6 +39,9 @@ const LONG_FOR_ONE: u32 = 3;
 /// many bytes of them, counted as in a table, it is closed, also if it is empty.
 const IN_VAIN_BYTES_MAX: u64 = 64 << 20;
 
+/// A load has ended when nothing has come for this part of the age of a table.
+const PAUSES_IN_AN_AGE: u32 = 10;
+
 pub(crate) struct Proposer {
     engine: Arc<Engine>,
     in_flight: Arc<Semaphore>,
@@ -48,6 +51,8 @@ pub(crate) struct Proposer {
     expected: ExpectedTable,
     /// What was proposed here since the last Close from here, whatever became of it.
     proposed_bytes: u64,
+    /// When requests were last proposed here, if the table that was last closed here had enough records.
+    load_seen: Option<Instant>,
     /// Set when something was not applied as it was counted on.
     surprised: Arc<AtomicBool>,
 }
@@ -73,7 +78,8 @@ impl Proposer {
     pub(crate) fn new(engine: Arc<Engine>) -> Proposer {
         let in_flight = Arc::new(Semaphore::new(engine.settings.in_flight_entries_max * LONG_FOR_ONE as usize));
         let expected = ExpectedTable::of(&engine);
-        Proposer { engine, in_flight, ticket: Arc::new(()), expected, proposed_bytes: 0, surprised: Arc::default() }
+        let (ticket, surprised) = (Arc::new(()), Arc::default());
+        Proposer { engine, in_flight, ticket, expected, proposed_bytes: 0, load_seen: None, surprised }
     }
 
     /// Proposes what comes through `queue`, until the node stops.
@@ -175,6 +181,7 @@ impl Proposer {
         self.expected.leaves += leaves;
         self.expected.bytes += bytes;
         self.proposed_bytes += bytes;
+        self.load_seen = self.load_seen.map(|_| Instant::now());
         self.expected.since.get_or_insert_with(|| Since::now(now_us));
         let command = command::requests(now_us, batches());
         let (ticket, surprised) = (self.ticket.clone(), self.surprised.clone());
@@ -203,21 +210,33 @@ impl Proposer {
         let is_wanted = self.engine.wanted_block.load(Ordering::Relaxed) == self.expected.height;
         let is_old = self.expected.since.is_some_and(|since| since.age(now_us) >= age_max);
         let in_vain = self.proposed_bytes.saturating_sub(self.expected.bytes);
-        if is_wanted || is_old || self.has_enough() || in_vain >= IN_VAIN_BYTES_MAX {
+        let is_ready = (self.has_enough() || self.ends_a_load(age_max)) && self.is_next_to_be_sealed();
+        if is_wanted || is_old || is_ready || in_vain >= IN_VAIN_BYTES_MAX {
             self.close().await;
         }
     }
 
-    /// Whether the table is worth a block, and no other one is being sealed. So tables are small, and soon sealed, while the
-    /// servers have time; the less they have, the more records share what a block costs (decision 53).
+    /// Whether the table is worth a block.
     fn has_enough(&self) -> bool {
         self.expected.leaves >= self.engine.settings.table_records_enough
-            && self.engine.progress.borrow().sealed_height == self.expected.height.checked_sub(1)
+    }
+
+    /// Whether the table has what was left of a load, and would grow old for nothing. That makes one short block at most for
+    /// each long one (decision 73).
+    fn ends_a_load(&self, age_max: Duration) -> bool {
+        self.expected.leaves > 0 && self.load_seen.is_some_and(|seen| seen.elapsed() >= age_max / PAUSES_IN_AN_AGE)
+    }
+
+    /// Only then does a table close early. So tables are small, and soon sealed, while the servers have time; the less they
+    /// have, the more records share what a block costs (decision 53).
+    fn is_next_to_be_sealed(&self) -> bool {
+        self.engine.progress.borrow().sealed_height == self.expected.height.checked_sub(1)
     }
 
     async fn close(&mut self) {
         let now_us = self.now_us();
         let command = command::close(self.expected.height, now_us);
+        self.load_seen = self.has_enough().then(Instant::now);
         self.expected = ExpectedTable { height: self.expected.height + 1, leaves: 0, bytes: 0, since: None };
         self.proposed_bytes = 0;
         let (ticket, surprised) = (self.ticket.clone(), self.surprised.clone());

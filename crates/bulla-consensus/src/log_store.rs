@@ -21,7 +21,7 @@ use crate::command;
 use crate::pace::Pace;
 use crate::planted::Bug;
 use crate::quarantine::QuarantineDoor;
-use crate::types::{Command, Entry, LogId, TypeConfig, Vote};
+use crate::types::{Entry, LogId, Payload, TypeConfig, Vote};
 use crate::unwritten::Unwritten;
 use crate::wire::{self, WireLogId, WireVote};
 use crate::workers::{Worker, Workers};
@@ -111,11 +111,11 @@ fn purge_to(log_id: LogId) -> LogOp {
 }
 
 fn may_have_payloads(operation: &LogOp) -> bool {
-    match operation {
-        LogOp::AppendParts { parts: [_, bytes], .. } => {
-            !bytes.is_empty() && command::may_have_payloads(&Command(bytes.clone()))
-        }
-        other => matches!(other, LogOp::Append { .. }),
+    let LogOp::Append { entry, .. } = operation else { return false };
+    match wire::decode_entry(entry.clone()).map(|entry| entry.payload) {
+        Ok(Payload::Blank | Payload::Membership(_)) => false,
+        Ok(Payload::Normal(command)) => command::may_have_payloads(&command),
+        Err(_) => true,
     }
 }
 
@@ -438,8 +438,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let mut entries = entries.into_iter().peekable();
         while let Some(entry) = entries.next() {
             let index = entry.log_id.index;
-            let parts = wire::entry_parts(&entry);
-            let bytes = parts.iter().map(|part| part.len()).sum();
+            let encoded = wire::encode_entry(&entry);
+            let bytes = encoded.len();
             {
                 let mut tail = self.shared.tail();
                 if tail.last == tail.purged {
@@ -456,7 +456,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 }
                 None => Done::Append(callback.take().expect("one last entry"), index),
             };
-            self.queue(LogOp::AppendParts { index, parts }, bytes, done)?;
+            self.queue(LogOp::Append { index, entry: encoded }, bytes, done)?;
         }
         if let Some(nothing_to_write) = callback {
             nothing_to_write.io_completed(Ok(()));

@@ -190,13 +190,13 @@ pub(crate) fn append(rpc: &AppendEntriesRequest<TypeConfig>) -> Bytes {
         return head;
     }
     let entries: Vec<_> = rpc.entries.iter().map(wire::entry_parts).collect();
-    let bytes = head.len() + entries.iter().map(|[head, command]| 4 + head.len() + command.len()).sum::<usize>();
+    let bytes = head.len() + entries.iter().map(|(head, command)| 4 + head.len() + command.len()).sum::<usize>();
     let mut out = BytesMut::with_capacity(bytes + ENVELOPE_BYTES);
     out.put_slice(&head);
-    for [head, command] in entries {
+    for (head, command) in entries {
         out.put_u32((head.len() + command.len()) as u32);
         out.put_slice(&head);
-        out.put_slice(&command);
+        out.put_slice(command);
     }
     out.freeze()
 }

@@ -191,17 +191,18 @@ struct WireEntryHead {
 
 /// The bytes of one entry: a short head, then the command as the leader laid it out.
 pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
-    entry_parts(entry).concat().into()
+    let (head, command) = entry_parts(entry);
+    [&head, command].concat().into()
 }
 
-/// The two parts of those, a head and the command if there is one, for who copies them elsewhere.
-pub(crate) fn entry_parts(entry: &Entry) -> [Bytes; 2] {
-    let (payload, command) = match &entry.payload {
-        Payload::Blank => (WirePayload::Blank, Bytes::new()),
-        Payload::Normal(command) => (WirePayload::Command, command.0.clone()),
-        Payload::Membership(membership) => (WirePayload::Membership(membership.into()), Bytes::new()),
+/// The two parts of those, for who copies them elsewhere.
+pub(crate) fn entry_parts(entry: &Entry) -> (Bytes, &[u8]) {
+    let (payload, command): (WirePayload, &[u8]) = match &entry.payload {
+        Payload::Blank => (WirePayload::Blank, &[]),
+        Payload::Normal(command) => (WirePayload::Command, &command.0),
+        Payload::Membership(membership) => (WirePayload::Membership(membership.into()), &[]),
     };
-    [encode(&WireEntryHead { log_id: (&entry.log_id).into(), payload }), command]
+    (encode(&WireEntryHead { log_id: (&entry.log_id).into(), payload }), command)
 }
 
 /// Reads what [`encode_entry`] wrote; the command shares `bytes`.

@@ -128,12 +128,6 @@ impl<T: Row, S: BuildHasher> Keyed<T, S> {
         self.rows.truncate(len);
     }
 
-    /// Keeps no row, and the room for all.
-    pub fn clear(&mut self) {
-        self.rows.clear();
-        self.slots.fill(FREE);
-    }
-
     /// Makes room for so many more rows.
     ///
     /// # Panics
@@ -289,10 +283,6 @@ mod tests {
             for ((what, id, number), step) in steps.into_iter().zip(0..) {
                 let row = party(id, step);
                 match (what, place(&list, id)) {
-                    (0, _) if number < 8 => {
-                        keyed.clear();
-                        list.clear();
-                    }
                     (0, _) => {
                         keyed.truncate(number);
                         list.truncate(number);

@@ -82,23 +82,9 @@ impl Frontier {
     ///
     /// # Panics
     /// When the log would have more than `u64::MAX` leaves.
-    pub fn extend_telling(&mut self, leaf_hashes: &[Hash], completed: impl FnMut(u8, u64, &[Hash])) {
-        self.extend_from(0, leaf_hashes, completed);
-    }
-
-    /// Appends many perfect subtrees of 2^`level` leaves each, given their roots in order.
-    ///
-    /// # Panics
-    /// When the size is no multiple of that, or the log would have more than `u64::MAX` leaves.
-    pub fn extend_subtrees(&mut self, level: u8, roots: &[Hash]) {
-        assert!(self.size.is_multiple_of(1 << level), "a subtree begins at a multiple of its size");
-        self.extend_from(level, roots, |_, _, _| {});
-    }
-
-    fn extend_from(&mut self, mut level: u8, roots: &[Hash], mut completed: impl FnMut(u8, u64, &[Hash])) {
-        let size = u128::from(self.size) + ((roots.len() as u128) << level);
-        let size = u64::try_from(size).expect("fewer than 2^64 leaves");
-        let (mut new, mut unpaired) = (Cow::Borrowed(roots), Vec::new());
+    pub fn extend_telling(&mut self, leaf_hashes: &[Hash], mut completed: impl FnMut(u8, u64, &[Hash])) {
+        let size = self.size.checked_add(leaf_hashes.len() as u64).expect("fewer than 2^64 leaves");
+        let (mut level, mut new, mut unpaired) = (0, Cow::Borrowed(leaf_hashes), Vec::new());
         while let Some(first) = new.first() {
             let number = self.size >> level;
             completed(level, number, &new);
@@ -184,25 +170,6 @@ const ROOTS_MAX: usize = 64;
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn subtrees_appended_together_make_the_log_of_their_leaves() {
-        let hashes: Vec<Hash> = (0..48).map(|leaf| crate::leaf_hash(&[leaf])).collect();
-        for (level, before) in (0..4).flat_map(|level| (0..=6).map(move |subtrees| (level, subtrees << level))) {
-            let mut log = Frontier::new();
-            log.extend(&hashes[..before]);
-            log.extend_subtrees(level, &Vec::from_iter(hashes[before..].chunks(1 << level).map(subtree_root)));
-            assert_eq!((log.size(), log.root()), (48, subtree_root(&hashes)), "level {level} after {before}");
-        }
-    }
-
-    #[test]
-    #[should_panic(expected = "a multiple of its size")]
-    fn a_subtree_is_not_appended_where_none_begins() {
-        let mut log = Frontier::new();
-        log.push(Hash::ZERO);
-        log.extend_subtrees(1, &[Hash::ZERO]);
-    }
 
     #[test]
     fn leaves_appended_together_complete_the_subtrees_that_they_would_one_by_one() {

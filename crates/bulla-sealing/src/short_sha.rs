@@ -9,7 +9,7 @@ use crate::hash::Hash;
 pub(crate) type Blocks<const N: usize> = [[u8; BLOCK]; N];
 
 /// Writes `prefix || message`, padded, into as many blocks as that takes.
-#[inline(always)]
+#[inline]
 pub(crate) fn pad<const P: usize>(prefix: [u8; P], message: &[u8], blocks: &mut [[u8; BLOCK]]) {
     let length = P + message.len();
     // The padding is in the last two at most.
@@ -54,7 +54,6 @@ pub(crate) fn hash_prefixed(prefix: u8, message: &[u8]) -> Hash {
 pub(crate) fn hash_each<const P: usize>(prefix: [u8; P], messages: impl Iterator<Item: AsRef<[u8]>>) -> Vec<Hash> {
     let mut gathered = Gathered::new(messages.size_hint());
     messages.for_each(|message| match blocks_of(P + message.as_ref().len()) {
-        3 if message.as_ref().len() == USUAL_BYTES => pad(prefix, &message.as_ref()[..USUAL_BYTES], gathered.room(3)),
         blocks @ 1..=3 => pad(prefix, message.as_ref(), gathered.room(blocks)),
         _ => gathered.hash_long(&prefix, message.as_ref()),
     });
@@ -144,8 +143,6 @@ fn hash<const N: usize>(blocks: &Blocks<N>) -> Hash {
 }
 
 pub(crate) const BLOCK: usize = 64;
-/// Nearly all leaves are so long, and a length that is known is copied without a call.
-const USUAL_BYTES: usize = 176;
 /// Messages that are hashed at once.
 const GATHERED: usize = 16;
 /// The padding of FIPS 180-4 section 5.1.1: a one bit, zeros, and the length in bits.

@@ -65,7 +65,7 @@ fn hash_padded<const N: usize>(messages: &[&Blocks<N>; LANES]) -> [Hash; LANES] 
 #[target_feature(enable = "avx512f,avx512bw")]
 fn hash_pairs(prefix: u8, pairs: &[&&[Hash; 2]; LANES]) -> [Hash; LANES] {
     let mut rows = [all(0); LANES];
-    for (row, [left, right]) in rows.iter_mut().zip(pairs) {
+    for (row, [left, right]) in rows.iter_mut().zip(pairs.map(|pair| *pair)) {
         // SAFETY: a hash has the 32 bytes that are read.
         let half = |hash: &Hash| unsafe { _mm256_loadu_si256(hash.0.as_ptr().cast()) };
         *row = big_endian(_mm512_inserti64x4::<1>(_mm512_castsi256_si512(half(left)), half(right)));

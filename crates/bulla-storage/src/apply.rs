@@ -127,7 +127,7 @@ impl Apply<'_> {
             self.open.leaves.hash();
             ahead.read_more();
             self.open.rows.fetch(ahead.read.iter());
-            self.known.fetch(&self.open.rows, ahead.read.iter());
+            self.known.fetch(ahead.read.iter());
         }
         ahead.taken += 1;
         &ahead.read[ahead.taken - 1]

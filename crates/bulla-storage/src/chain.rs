@@ -41,7 +41,7 @@ pub(crate) struct Chain {
     pub(crate) last_time_us: u64,
     /// All leaves before the open table, and those of it that `absorb` has seen.
     pub(crate) log: Frontier,
-    /// The tree of the open table alone, as far as it consists of subtrees that the log has too.
+    /// The leaves of the open table that `absorb` has seen.
     records: Frontier,
 }
 
@@ -68,13 +68,9 @@ impl Chain {
 
     /// Takes in the leaves that were added to the open table since the last time, and hashed. They stay for good.
     pub(crate) fn absorb(&mut self, table: &mut RecordTable) {
-        let seen = (self.log.size() - table.first_leaf) as usize;
-        // Where a table begins at a multiple of 2^n, both trees have the same subtrees up to that size.
-        let shared = (table.first_leaf | SHARED_LEAVES_MAX).trailing_zeros() as u8;
+        let seen = self.records.size() as usize;
+        self.records.extend(&table.leaves.hashes[seen..]);
         self.log.extend_telling(&table.leaves.hashes[seen..], |level, first, roots| {
-            if level == shared {
-                self.records.extend_subtrees(level, roots);
-            }
             if KEPT_LEVELS.contains(&level) {
                 table.subtrees.extend((first..).zip(roots).map(|(number, root)| (level, number, *root)));
             }
@@ -95,8 +91,6 @@ impl Chain {
         table.leaves.hash();
         self.absorb(table);
         table.forget_undo();
-        let mut records = self.records.clone();
-        records.extend(&table.leaves.hashes[records.size() as usize..]);
         let header = Header {
             ledger_id: charter.config.ledger_id,
             table_id: table.table_id,
@@ -108,7 +102,7 @@ impl Chain {
             closed_us: closed_us.max(self.last_time_us),
             raft_term,
             raft_index,
-            records_root: records.root(),
+            records_root: self.records.root(),
             log_root: self.log.root(),
             state_root,
             prev_header: self.prev_header,
@@ -152,6 +146,3 @@ impl Chain {
         })
     }
 }
-
-/// Fewer than so many leaves are left to be hashed when a table closes.
-const SHARED_LEAVES_MAX: u64 = 64;

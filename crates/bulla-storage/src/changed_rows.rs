@@ -58,15 +58,6 @@ impl ChangedRows {
         self.priors.reserve(counts.priors);
     }
 
-    /// No rows, and the room of those of which there are many.
-    pub(crate) fn emptied(self) -> Self {
-        let Self { mut assets, mut positions, mut priors, .. } = self;
-        assets.clear();
-        positions.clear();
-        priors.clear();
-        Self { assets, positions, priors, ..Self::default() }
-    }
-
     /// Goes back to when there were so many rows, given the records since, newest first. A record tells what was so before it,
     /// so nothing is kept for this while all goes well. Erasures and incidents are left as they are.
     pub(crate) fn roll_back(&mut self, counts: Counts, records: impl Iterator<Item = Record>) {

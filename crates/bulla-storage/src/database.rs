@@ -15,7 +15,6 @@ use crate::error::StorageError;
 pub(crate) struct OpenDatabase {
     database: Database,
     pub(crate) file: WatchedFile,
-    cache_bytes: usize,
 }
 
 impl OpenDatabase {
@@ -27,13 +26,8 @@ impl OpenDatabase {
             // Without it, a bit that flipped in a branch of a tree hides the rows below it.
             builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
             let database = builder.create_with_backend(file.clone()).map_err(StorageError::database(path))?;
-            Ok(Self { database, file, cache_bytes })
+            Ok(Self { database, file })
         })
-    }
-
-    /// Whether redb can keep all of its pages in memory, so that the operating system need not keep them too.
-    pub(crate) fn fits_its_cache(&self) -> bool {
-        self.file.len().is_ok_and(|bytes| bytes <= self.cache_bytes as u64)
     }
 }
 

@@ -3,8 +3,6 @@
 //! The digest is SHA-256 of the file without its leaves and their offsets. The leaf hashes in the rest stand for those, and whoever
 //! reads a whole file holds every leaf against its hash. That is a sixth of the bytes: see decision 68.
 
-use std::convert::Infallible;
-
 use sha2::{Digest, Sha256};
 
 use crate::block_file::Block;
@@ -26,15 +24,7 @@ impl FileSum {
     /// This sum of a block's file, or the one that the manifest has `named` if that is of the same file: earlier releases
     /// hashed all of its bytes.
     pub(crate) fn or_as_named(self, block: &Block, named: Option<FileSum>) -> Self {
-        named.filter(|named| *named != self && *named == Self::of_all_bytes(block)).unwrap_or(self)
-    }
-
-    fn of_all_bytes(block: &Block) -> Self {
-        let mut sha = Sha256::new();
-        let Ok(sum) = block.parts().lay_out::<Infallible>(|_, piece| {
-            sha.update(piece);
-            Ok(())
-        });
-        Self { digest: sha.finalize().into(), ..sum }
+        let of_all = || Self::of(self.bytes, &block.parts().lay_out().pieces());
+        named.filter(|named| *named != self && *named == of_all()).unwrap_or(self)
     }
 }

@@ -86,7 +86,7 @@ fn record_all<'a>(
         }
         let transfers = read.iter().flatten().map(|record| &record.transfer);
         table.rows.fetch(transfers.clone());
-        base.fetch(&table.rows, transfers);
+        base.fetch(transfers);
         read.iter().try_for_each(|read| record(read, table, base, chain, &mut judge))?;
     }
 }

@@ -21,8 +21,8 @@ pub(crate) trait Base: Source<Error = StorageError> {
     /// Whether a record id was used, recorded or refused.
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError>;
 
-    /// As [`ChangedRows::fetch`], where it has rows in memory; those of a table lie `over` them.
-    fn fetch<'a>(&self, _over: &ChangedRows, _transfers: impl Iterator<Item = &'a Transfer> + Clone) {}
+    /// As [`ChangedRows::fetch`], where it has rows in memory.
+    fn fetch<'a>(&self, _transfers: impl Iterator<Item = &'a Transfer> + Clone) {}
 }
 
 /// A table over what was before it.
@@ -233,12 +233,8 @@ impl Source for Below<'_> {
 impl Base for Below<'_> {
     #[inline(always)]
     fn is_spent(&self, record_id: RecordId) -> Result<bool, StorageError> {
-        for closed in self.unstored {
-            if closed.table.rows.priors.get(record_id).is_some() {
-                return Ok(true);
-            }
-        }
-        self.stored.is_spent(record_id)
+        let in_memory = self.unstored.iter().any(|closed| closed.table.rows.priors.get(record_id).is_some());
+        Ok(in_memory || self.stored.is_spent(record_id)?)
     }
 }
 
@@ -312,7 +308,7 @@ impl Base for Memory {
         Ok(self.rows.priors.get(record_id).is_some())
     }
 
-    fn fetch<'a>(&self, _over: &ChangedRows, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
+    fn fetch<'a>(&self, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
         self.rows.fetch(transfers);
     }
 }

@@ -73,8 +73,6 @@ pub(crate) struct State {
     pub(crate) durable: Durable,
     /// Lowest first.
     pub(crate) unstored: VecDeque<Arc<ClosedTable>>,
-    /// Long tables that were stored lately. Nobody reads them: the next ones take their memory.
-    pub(crate) spare: Vec<Arc<ClosedTable>>,
     pub(crate) open: RecordTable,
     pub(crate) chain: Chain,
     pub(crate) seals: Seals,
@@ -294,7 +292,6 @@ impl State {
             seals,
             snapshot: Arc::new(snapshot),
             unstored: VecDeque::new(),
-            spare: Vec::new(),
             open: chain.open_table(&charter),
             chain,
         };

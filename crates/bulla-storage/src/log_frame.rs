@@ -18,14 +18,6 @@ pub(crate) struct Item<'a> {
     /// What it means depends on the kind.
     pub(crate) index: u64,
     pub(crate) bytes: &'a [u8],
-    /// Written behind those, as a part of them. What is read has none.
-    pub(crate) more: &'a [u8],
-}
-
-impl<'a> Item<'a> {
-    pub(crate) fn new(kind: Kind, index: u64, bytes: &'a [u8]) -> Self {
-        Self { kind, index, bytes, more: &[] }
-    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,16 +43,15 @@ pub(crate) struct Frame(Range<usize>);
 
 /// The bytes of a frame that is to stand at `at` in a segment.
 pub(crate) fn encode(segment: u64, at: u64, items: &[Item<'_>]) -> Vec<u8> {
-    let items_len = items.iter().map(|item| ITEM_LEN + item.bytes.len() + item.more.len()).sum::<usize>();
+    let items_len = items.iter().map(|item| ITEM_LEN + item.bytes.len()).sum::<usize>();
     let frame_len = (HEAD_LEN + items_len).next_multiple_of(ALIGNED);
     let mut frame = Vec::with_capacity(frame_len);
     frame.resize(HEAD_LEN, 0);
-    for Item { kind, index, bytes, more } in items {
+    for Item { kind, index, bytes } in items {
         frame.push(*kind as u8);
         frame.extend_from_slice(&index.to_be_bytes());
-        frame.extend_from_slice(&length(bytes.len() + more.len()));
+        frame.extend_from_slice(&length(bytes.len()));
         frame.extend_from_slice(bytes);
-        frame.extend_from_slice(more);
     }
     frame.resize(frame_len, 0);
     seal(segment, at, &mut frame);
@@ -166,7 +157,7 @@ fn item_at(bytes: &[u8]) -> Option<Item<'_>> {
     let length = u32::from_be_bytes(head[9..].try_into().expect("4 bytes"));
     // There is one after each.
     index.checked_add(1)?;
-    Some(Item::new(kind, index, rest.get(..length as usize)?))
+    Some(Item { kind, index, bytes: rest.get(..length as usize)? })
 }
 
 fn head_sum(segment: u64, at: usize, head: &[u8]) -> u32 {
@@ -202,7 +193,10 @@ mod tests {
         blank[1_500] = 3;
         let (mut bytes, mut begins) = (Vec::new(), Vec::new());
         for entry in [&b"short"[..], &text, &blank] {
-            let items = [Item::new(Kind::Vote, 0, b"vote"), Item::new(Kind::Append, 1, entry)];
+            let items = [
+                Item { kind: Kind::Vote, index: 0, bytes: b"vote" },
+                Item { kind: Kind::Append, index: 1, bytes: entry },
+            ];
             begins.push(bytes.len());
             bytes.extend(encode(SEGMENT, bytes.len() as u64, &items));
         }
@@ -220,7 +214,7 @@ mod tests {
         assert_eq!(read.iter().map(|frame| frame.0.start).collect::<Vec<_>>(), begins);
         assert_eq!(end, bytes.len());
         let items = read[1].items(&bytes).unwrap();
-        assert_eq!(items[1].0, Item::new(Kind::Append, 1, &[7; 700]));
+        assert_eq!(items[1].0, Item { kind: Kind::Append, index: 1, bytes: &[7; 700] });
         assert_eq!(bytes[items[1].1..][..700], [7; 700]);
         assert!(frames(SEGMENT + 1, &bytes).is_err());
     }
@@ -264,7 +258,7 @@ mod tests {
         short[12..HEAD_LEN].copy_from_slice(&sum.to_be_bytes());
         assert!(read(&short).is_err());
 
-        let last = encode(SEGMENT, 0, &[Item::new(Kind::Purge, u64::MAX, b"")]);
+        let last = encode(SEGMENT, 0, &[Item { kind: Kind::Purge, index: u64::MAX, bytes: b"" }]);
         assert!(Frame::whole(&last).items(&last).is_err());
     }
 

@@ -14,13 +14,6 @@ pub enum LogOp {
         /// Its bytes.
         entry: Bytes,
     },
-    /// As [`LogOp::Append`], for who would have to copy an entry to have it in one piece. It is read as one.
-    AppendParts {
-        /// Its Raft log index.
-        index: u64,
-        /// Its bytes: these, one after the other.
-        parts: [Bytes; 2],
-    },
     /// Removes the entry at this index and all after it.
     TruncateFrom(u64),
     /// Removes the entry at `index` and all before it.
@@ -55,14 +48,11 @@ impl LogOp {
     pub(crate) fn item(&self) -> Item<'_> {
         let (kind, index, bytes): (_, _, &[u8]) = match self {
             Self::Append { index, entry } => (Kind::Append, *index, entry),
-            Self::AppendParts { index, parts: [bytes, more] } => {
-                return Item { more, ..Item::new(Kind::Append, *index, bytes) };
-            }
             Self::TruncateFrom(index) => (Kind::Truncate, *index, &[]),
             Self::PurgeTo { index, log_id } => (Kind::Purge, *index, log_id),
             Self::Vote(vote) => (Kind::Vote, 0, vote),
             Self::Committed(log_id) => (Kind::Committed, 0, log_id),
         };
-        Item::new(kind, index, bytes)
+        Item { kind, index, bytes }
     }
 }

@@ -65,7 +65,7 @@ impl Segments {
         destroy(&incomplete)?;
         let file = incomplete.open(Access::Create)?;
         let said = [&FORMAT.to_be_bytes()[..], &begin.bytes_before.to_be_bytes(), &self.stamp].concat();
-        let mut frame = encode(segment, 0, &[Item::new(Kind::Begin, begin.oldest, &said)]);
+        let mut frame = encode(segment, 0, &[Item { kind: Kind::Begin, index: begin.oldest, bytes: &said }]);
         let mut end = 0;
         for op in ops {
             file.write_at(end, &frame)?;

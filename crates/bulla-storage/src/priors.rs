@@ -90,12 +90,6 @@ impl Priors {
         self.late.reserve(late);
     }
 
-    /// Keeps none, and the room for all.
-    pub(crate) fn clear(&mut self) {
-        self.rising.clear();
-        self.late.clear();
-    }
-
     /// Goes back to when there were so many.
     pub(crate) fn truncate(&mut self, PriorCounts { rising, late }: PriorCounts) {
         self.rising.truncate(rising);

@@ -20,7 +20,6 @@ use crate::log_contents::{LogContents, Place, live_after};
 use crate::log_frame::{Frame, Item, encode};
 use crate::log_op::{LogOp, LogState};
 use crate::log_segment::{Begin, Segments};
-use crate::scrub::forget_pages;
 use crate::shred::destroy;
 use crate::store::StoreOptions;
 
@@ -261,8 +260,6 @@ impl RaftLog {
 
     /// Begins the next segment. What is superfluous by then is removed.
     fn begin_next(&self, writer: &mut Writer) -> Result<(), StorageError> {
-        // Its entries are in this process's memory, and the next one is written to the same pages (decision 74).
-        forget_pages(&self.segments.path(writer.segment));
         let next = writer.segment + 1;
         let oldest = {
             let contents = self.contents();

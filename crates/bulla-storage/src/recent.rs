@@ -26,10 +26,10 @@ impl Recent {
         self.parties.put_all(rows.parties.rows());
     }
 
-    /// As [`Base::fetch`].
-    fn fetch<'a>(&self, over: &ChangedRows, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
-        // Where there are few, a table soon has most of them itself.
-        if over.positions.rows().len() < self.positions.rows.rows().len() / 8 * 7 {
+    /// As [`ChangedRows::fetch`].
+    fn fetch<'a>(&self, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
+        // Where there are few, a table soon has them all itself.
+        if self.positions.rows.rows().len() > FEW_POSITIONS {
             self.positions.rows.fetch_positions(transfers.clone());
         }
         let unique = transfers.filter(|transfer| !transfer.quantity_asset);
@@ -114,8 +114,8 @@ impl<B: Base> Base for Known<'_, B> {
         self.below.is_spent(record_id)
     }
 
-    fn fetch<'a>(&self, over: &ChangedRows, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
-        self.recent.borrow().fetch(over, transfers);
+    fn fetch<'a>(&self, transfers: impl Iterator<Item = &'a Transfer> + Clone) {
+        self.recent.borrow().fetch(transfers);
     }
 }
 
@@ -151,6 +151,7 @@ impl<T, const MAX: usize> Default for Kept<T, MAX> {
     }
 }
 
+const FEW_POSITIONS: usize = 1 << 15;
 /// Of each kind: 224 MiB for assets, when there are that many.
 const ROWS_MAX: usize = 1 << 21;
 

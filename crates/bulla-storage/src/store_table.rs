@@ -49,9 +49,6 @@ impl Ledger {
         let lowest_kept = kept.into_iter().min().unwrap_or(u64::MAX);
         states.forget_below(state.provable_height().map(|provable| provable.min(lowest_kept)));
         let mut next = state.chain.open_table(&charter);
-        if let Some(spare) = state.spare.pop().and_then(Arc::into_inner) {
-            next.take_room_of(spare.table);
-        }
         next.reserve_like(&state.open);
         let chain = state.chain.clone();
         state.chain.absorb(&mut next);
@@ -104,14 +101,8 @@ impl Ledger {
         state.durable.height = Some(last.height());
         state.durable.replay_from = Some(last.replay_from.clone());
         closed.iter().for_each(|table| state.seals.stored(&table.seal_changes));
-        let long = Vec::from_iter(state.unstored.drain(..closed.len()).filter(|closed| is_long(&closed.table)));
-        // A payload may be erased, and is not to linger.
-        state.spare.extend(long.iter().filter(|closed| closed.table.payloads.is_empty()).cloned());
-        state.spare.truncate(SPARE_TABLES_MAX);
+        state.unstored.drain(..closed.len());
         drop(state);
-        if !long.is_empty() && database.fits_its_cache() {
-            forget_pages(&self.path());
-        }
         let heights: Vec<u64> = closed.iter().map(|table| table.height()).collect();
         if heights.iter().any(|height| charter.first_leaf_of(*height).is_some()) {
             self.keep_configurations()?;
@@ -162,10 +153,6 @@ impl Ledger {
             false => Err(corrupt("it is not the block that was computed when its records were applied")),
         }
     }
-}
-
-fn is_long(table: &RecordTable) -> bool {
-    table.info().bytes >= LONG_BLOCK_BYTES
 }
 
 pub(crate) fn parts<'a>(charter: &Charter, table: &'a RecordTable) -> BlockParts<'a> {
@@ -232,9 +219,6 @@ pub(crate) fn prior_rows(table: &RecordTable) -> impl Iterator<Item = (RecordId,
         (*record_id, row)
     })
 }
-
-/// Two tables are often stored at once.
-const SPARE_TABLES_MAX: usize = 2;
 
 /// Some 20,000 records: more than a table has while sealing keeps up, unless its batches are long (decision 53).
 pub(crate) const LONG_BLOCK_BYTES: u64 = 4 << 20;

@@ -135,16 +135,6 @@ impl RecordTable {
         }
     }
 
-    /// Takes the memory of a table that nobody needs any more, unless something stands in its own: fresh pages would have to
-    /// be cleared first (decision 74).
-    pub(crate) fn take_room_of(&mut self, Self { leaves, rows, was_with, .. }: Self) {
-        if self.is_empty() {
-            (self.leaves, self.rows, self.was_with) = (leaves, rows.emptied(), was_with);
-            self.leaves.truncate(0);
-            self.was_with.clear();
-        }
-    }
-
     /// Makes room for as much as the table before it took: growing would copy all of it once more.
     pub(crate) fn reserve_like(&mut self, before: &Self) {
         self.leaves.reserve_like(&before.leaves);

@@ -32,18 +32,6 @@ fn read(node: &Node, range: std::ops::Range<u64>, bytes_max: usize) -> Vec<u64> 
 }
 
 #[test]
-fn an_entry_that_came_in_parts_is_read_as_one() {
-    let mut node = Node::new(1);
-    let whole = Bytes::from_static(b"an entry");
-    let parted = |at: usize| LogOp::AppendParts { index: at as u64, parts: [whole.slice(..at), whole.slice(at..)] };
-    node.store().raft_log().commit(&Vec::from_iter((0..9).map(parted))).unwrap();
-    let expected = Vec::from_iter((0..9).map(|index| (index, whole.clone())));
-    assert_eq!(node.store().raft_log().read(0..9, usize::MAX).unwrap(), expected);
-    node.reopen();
-    assert_eq!(node.store().raft_log().read(0..9, usize::MAX).unwrap(), expected);
-}
-
-#[test]
 fn a_new_log_is_empty() {
     let mut node = Node::new(1);
     assert_eq!(node.store().raft_log().state(), LogState::default());

@@ -1,4 +1,4 @@
-//! Long tables, which stand in the memory of those before them.
+//! Long tables, one after another, whose record ids are not all in order.
 
 use bulla_ledger::{RecordId, Transfer};
 use bulla_storage::Answer;
@@ -6,7 +6,7 @@ use bulla_storage::Answer;
 use crate::node::{Node, asset_id, class_id, party_id, plain, record_id};
 
 #[test]
-fn a_table_has_nothing_of_the_one_whose_memory_it_took() {
+fn long_tables_with_late_ids_are_stored_as_they_were_applied() {
     let mut node = Node::new(1).with_a_block();
     let (desk, units) = (asset_id(1), asset_id(2));
     let enrol = (3..=7).map(|number| Transfer::enroll(record_id(10 + number), party_id(number)));

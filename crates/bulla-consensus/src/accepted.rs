@@ -21,7 +21,11 @@ pub fn log_entry(bytes: &[u8]) -> Option<Vec<u8>> {
 /// A command of the ledger.
 pub fn command(bytes: &[u8]) -> Option<Vec<u8>> {
     let command = match command::read(&Bytes::copy_from_slice(bytes)).ok()? {
-        Content::Requests { time_us, batches } => command::requests(time_us, batches.iter()),
+        Content::Requests { time_us, batches } => {
+            // It is written in the form that it came in.
+            let whole = command::requests(time_us, batches.iter());
+            if whole.0 == bytes { whole } else { command::deltas(time_us, batches.iter()) }
+        }
         Content::Close { height, closed_us } => command::close(height, closed_us),
         Content::Attest { height, attestation } => command::attest(height, &attestation),
         Content::Servers { height, nodes } => command::servers(height, &nodes),

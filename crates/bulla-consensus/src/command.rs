@@ -5,18 +5,19 @@
 //! close      version | head: height, closed_us
 //! attest     version | head: height, node name, size, root, time, signature
 //! servers    version | head: height, name and public key of each
+//! deltas     version | head as that of requests | see `delta.rs`
 //! ```
 //!
-//! The requests stand at the end, in the frozen layout of the ledger. From the door to the logs of all servers they are only copied.
-
-use std::collections::BTreeMap;
+//! The requests stand at the end, in the frozen layout of the ledger. From the door to the logs of all servers their fields are only copied.
 
 use bincode::{Decode, Encode};
-use bulla_ledger::{Payload, Transfer};
+use bulla_ledger::Transfer;
 use bulla_sealing::{Attestation, ConfigNode, Hash};
 use bulla_storage::EncodedBatch;
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 
+use crate::delta::{self, Deltas};
+use crate::requests_head::{BatchHead, RequestsHead};
 use crate::types::Command;
 use crate::wire::{self, WireError};
 
@@ -35,52 +36,38 @@ pub(crate) enum Content {
 
 #[derive(Encode, Decode)]
 enum Head {
-    Requests { time_us: u64, batches: Vec<BatchHead>, payloads: Vec<ItemPayload> },
+    Requests(RequestsHead),
     Close { height: u64, closed_us: u64 },
     Attest { height: u64, node_name: String, size: u64, root: [u8; 32], time_s: u64, signature: [u8; 64] },
     Servers { height: u64, nodes: Vec<(String, [u8; 32])> },
+    Deltas(RequestsHead),
 }
 
-/// What a [`Head`] begins with, as far as it takes to find the requests and to count the payloads.
+/// What a [`Head`] begins with, as far as it takes to count the payloads.
 #[derive(Decode)]
 enum HeadStart {
-    Requests { _time_us: u64, batches: Vec<BatchHead>, payloads: u64 },
+    Requests { _time_us: u64, _batches: Vec<BatchHead>, payloads: u64 },
     Close,
     Attest,
     Servers,
-}
-
-#[derive(Encode, Decode)]
-struct BatchHead {
-    atomic: bool,
-    items: u32,
-}
-
-#[derive(Encode, Decode)]
-struct ItemPayload {
-    /// Which of the requests, counted over all batches from 0.
-    item: u32,
-    salt: [u8; 32],
-    bytes: Vec<u8>,
+    Deltas { _time_us: u64, _batches: Vec<BatchHead>, payloads: u64 },
 }
 
 const WHAT: &str = "command";
 
-/// Lays out the command that records `batches`.
+/// Lays out the command that records `batches`, as every release reads it.
 pub(crate) fn requests<'a>(time_us: u64, batches: impl Iterator<Item = &'a EncodedBatch> + Clone) -> Command {
-    let (mut heads, mut payloads, mut before) = (Vec::new(), Vec::new(), 0);
-    for batch in batches.clone() {
-        heads.push(BatchHead { atomic: batch.atomic, items: batch.count() as u32 });
-        for (place, Payload { salt, bytes }) in batch.payloads() {
-            payloads.push(ItemPayload { item: (before + place) as u32, salt: *salt, bytes: bytes.clone() });
-        }
-        before += batch.count();
-    }
-    let head = wire::encode(&Head::Requests { time_us, batches: heads, payloads });
-    let mut out = BytesMut::with_capacity(head.len() + before * Transfer::LEN);
-    out.put_slice(&head);
-    batches.for_each(|batch| out.put_slice(batch.requests()));
-    Command(out.freeze())
+    let head = wire::encode(&Head::Requests(RequestsHead::of(time_us, batches.clone())));
+    let mut parts = vec![&head[..]];
+    batches.for_each(|batch| parts.push(batch.requests()));
+    Command(parts.concat().into())
+}
+
+/// The same in some half of the bytes, for servers that have said that they read it.
+pub(crate) fn deltas<'a>(time_us: u64, batches: impl Iterator<Item = &'a EncodedBatch> + Clone) -> Command {
+    let mut out = Vec::from(wire::encode(&Head::Deltas(RequestsHead::of(time_us, batches.clone()))));
+    delta::encode(batches.map(|batch| batch.requests().as_chunks().0), &mut out);
+    Command(out.into())
 }
 
 /// Lays out the command that closes the table of `height`.
@@ -110,8 +97,12 @@ pub(crate) fn servers(height: u64, nodes: &[ConfigNode]) -> Command {
 pub(crate) fn read(bytes: &Bytes) -> Result<Content, WireError> {
     let (head, rest) = wire::decode_prefix(WHAT, bytes)?;
     match head {
-        Head::Requests { time_us, batches, payloads } => {
-            Ok(Content::Requests { time_us, batches: read_batches(&batches, payloads, bytes.slice_ref(rest))? })
+        Head::Requests(head) => {
+            Ok(Content::Requests { time_us: head.time_us, batches: head.batches(bytes.slice_ref(rest))? })
+        }
+        Head::Deltas(head) => {
+            let requests = Deltas::new(head.count(), rest)?.decode()?;
+            Ok(Content::Requests { time_us: head.time_us, batches: head.batches(requests.into())? })
         }
         _ if !rest.is_empty() => Err(WireError::new(WHAT, "bytes left over")),
         Head::Close { height, closed_us } => Ok(Content::Close { height, closed_us }),
@@ -127,54 +118,31 @@ pub(crate) fn read(bytes: &Bytes) -> Result<Content, WireError> {
 }
 
 /// Whether this release knows what the command asks for. Every follower looks at every command before it is in the log, so
-/// payloads are not read, and nothing is kept.
+/// requests are not put together for that.
 ///
 /// # Errors
 /// What it does not know: the command, an act or a flag.
 pub(crate) fn check_known(bytes: &Bytes) -> Result<(), WireError> {
-    let HeadStart::Requests { batches, .. } = wire::decode_prefix(WHAT, bytes)?.0 else {
-        return read(bytes).map(drop);
-    };
-    let count: usize = batches.iter().map(|head| head.items as usize).sum();
-    let requests = bytes.slice(bytes.len().saturating_sub(count.saturating_mul(Transfer::LEN))..);
-    EncodedBatch::new(false, requests, [].into()).map(drop).map_err(|error| WireError::new(WHAT, error))
+    let check = |request: &[u8]| Transfer::decode(request).map(drop).map_err(|error| WireError::new(WHAT, error));
+    match wire::decode_prefix(WHAT, bytes)? {
+        (Head::Requests(_), rest) => rest.chunks(Transfer::LEN).try_for_each(check),
+        (Head::Deltas(head), rest) => Deltas::new(head.count(), rest)?.try_for_each(|request| check(request)),
+        _ => read(bytes).map(drop),
+    }
 }
 
 /// Whether a payload comes with the command, or nobody can tell.
 pub(crate) fn may_have_payloads(Command(bytes): &Command) -> bool {
-    matches!(wire::decode_prefix(WHAT, bytes), Err(_) | Ok((HeadStart::Requests { payloads: 1.., .. }, _)))
-}
-
-fn read_batches(
-    heads: &[BatchHead],
-    payloads: Vec<ItemPayload>,
-    mut requests: Bytes,
-) -> Result<Vec<EncodedBatch>, WireError> {
-    let promised: u64 = heads.iter().map(|head| u64::from(head.items)).sum();
-    if requests.len() as u64 != promised * Transfer::LEN as u64 {
-        return Err(WireError::new(WHAT, format!("{promised} requests promised, {} bytes follow", requests.len())));
-    }
-    let (mut payloads, mut batches) = (payloads.into_iter().peekable(), Vec::with_capacity(heads.len()));
-    let mut first = 0;
-    for head in heads {
-        let (mut own, mut next, end) = (BTreeMap::new(), first, first + head.items as usize);
-        while let Some(payload) = payloads.next_if(|payload| (next..end).contains(&(payload.item as usize))) {
-            own.insert(payload.item as usize - first, Payload { salt: payload.salt, bytes: payload.bytes });
-            next = payload.item as usize + 1;
-        }
-        let batch = EncodedBatch::new(head.atomic, requests.split_to((end - first) * Transfer::LEN), own);
-        batches.push(batch.map_err(|error| WireError::new(WHAT, error))?);
-        first = end;
-    }
-    match payloads.next() {
-        None => Ok(batches),
-        Some(payload) => Err(WireError::new(WHAT, format!("a payload for request {} out of order", payload.item))),
+    match wire::decode_prefix(WHAT, bytes) {
+        Ok((HeadStart::Requests { payloads, .. } | HeadStart::Deltas { payloads, .. }, _)) => payloads > 0,
+        Ok((HeadStart::Close | HeadStart::Attest | HeadStart::Servers, _)) => false,
+        Err(_) => true,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use bulla_ledger::{PartyId, RecordId};
+    use bulla_ledger::{PartyId, Payload, RecordId};
     use bulla_storage::{Batch, Item};
     use uuid::Uuid;
 
@@ -187,6 +155,10 @@ mod tests {
         Item { transfer, payload }
     }
 
+    fn both_forms(batches: &[EncodedBatch]) -> [Command; 2] {
+        [requests(77, batches.iter()), deltas(77, batches.iter())]
+    }
+
     #[test]
     fn requests_read_back_in_their_batches_with_their_payloads() {
         let batches = [
@@ -195,35 +167,20 @@ mod tests {
             Batch { atomic: false, items: vec![enroll(5, Some("{}"))] },
         ]
         .map(EncodedBatch::from);
-        let command = requests(77, batches.iter());
-        check_known(&command.0).unwrap();
-        let Content::Requests { time_us, batches: read } = read(&command.0).unwrap() else { panic!("not requests") };
-        assert_eq!(time_us, 77);
-        assert_eq!(read, batches);
-    }
-
-    #[test]
-    fn a_command_cut_off_at_any_byte_is_refused_and_never_misread() {
-        let command =
-            requests(77, [Batch { atomic: false, items: vec![enroll(1, Some("{}")), enroll(3, None)] }.into()].iter());
-        for length in 0..command.0.len() {
-            assert!(read(&command.0.slice(..length)).is_err(), "cut off after {length} bytes");
+        for command in both_forms(&batches) {
+            check_known(&command.0).unwrap();
+            let Ok(Content::Requests { time_us: 77, batches: read }) = read(&command.0) else { panic!("not requests") };
+            assert_eq!(read, batches);
         }
     }
 
     #[test]
-    fn payloads_are_of_requests_that_are_there_each_once_and_in_order() {
-        let with_payloads_of = |items: &[u32]| {
-            let payloads = items.iter().map(|item| ItemPayload { item: *item, salt: [9; 32], bytes: Vec::new() });
-            let batches = [2, 0, 2].map(|items| BatchHead { atomic: false, items }).into();
-            let head = wire::encode(&Head::Requests { time_us: 77, batches, payloads: payloads.collect() });
-            read(&[&head[..], &enroll(1, None).transfer.encode().repeat(4)].concat().into())
-        };
-        let Ok(Content::Requests { batches, .. }) = with_payloads_of(&[0, 1, 3]) else { panic!("not requests") };
-        let places = batches.iter().map(|batch| Vec::from_iter(batch.payloads().keys().copied()));
-        assert_eq!(Vec::from_iter(places), [vec![0, 1], vec![], vec![1]]);
-        for items in [&[1, 0][..], &[1, 1], &[2, 1], &[4], &[u32::MAX]] {
-            assert!(with_payloads_of(items).is_err(), "{items:?}");
+    fn a_command_cut_off_at_any_byte_is_refused_and_never_misread() {
+        let batch = Batch { atomic: false, items: vec![enroll(1, Some("{}")), enroll(3, None)] };
+        for Command(bytes) in both_forms(&[batch.into()]) {
+            for length in 0..bytes.len() {
+                assert!(read(&bytes.slice(..length)).is_err(), "cut off after {length} bytes");
+            }
         }
     }
 
@@ -249,9 +206,9 @@ mod tests {
     #[test]
     fn only_a_command_that_is_known_to_have_no_payload_passes_for_one() {
         let batch = |payload| Batch { atomic: false, items: vec![enroll(1, None), enroll(3, payload)] }.into();
-        assert!(may_have_payloads(&requests(77, [batch(None), batch(Some(""))].iter())));
+        assert!(both_forms(&[batch(None), batch(Some(""))]).iter().all(may_have_payloads));
         assert!(may_have_payloads(&Command(Bytes::from_static(b"of a later release"))));
-        for command in [requests(77, [batch(None), batch(None)].iter()), close(8, 99), servers(8, &[])] {
+        for command in [both_forms(&[batch(None), batch(None)]), [close(8, 99), servers(8, &[])]].concat() {
             assert!(!may_have_payloads(&command));
         }
     }

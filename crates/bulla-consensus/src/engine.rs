@@ -148,7 +148,12 @@ impl Engine {
 
     /// What this server says of itself.
     pub(crate) fn word(&self) -> Word {
-        Word { time_us: (self.settings.clock)(), has_room: self.has_room(), is_slow: self.log_tail.slow_writes() > 0 }
+        Word {
+            time_us: (self.settings.clock)(),
+            has_room: self.has_room(),
+            is_slow: self.log_tail.slow_writes() > 0,
+            reads_deltas: true,
+        }
     }
 
     /// Has a block made that covers the entry `held` of the log, if none does. A server that is rebuilt waits for one, and

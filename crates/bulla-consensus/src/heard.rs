@@ -1,5 +1,5 @@
-//! What the other servers say of themselves whenever they answer a leader or a candidate: what time it is there, and whether
-//! their disks have room and are quick.
+//! What the other servers say of themselves whenever they answer a leader or a candidate: what time it is there, whether
+//! their disks have room and are quick, and what they can read.
 //!
 //! Times in the log never decrease. One that is far ahead would stay there until that time has come, and no server signs a
 //! table from the future meanwhile: see the sealer. So a server whose clock is wrong does not tell the time while it leads.
@@ -30,6 +30,8 @@ pub(crate) struct Word {
     pub(crate) has_room: bool,
     /// Whether its disk was slow lately.
     pub(crate) is_slow: bool,
+    /// Whether its release reads requests as deltas.
+    pub(crate) reads_deltas: bool,
 }
 
 pub(crate) struct Heard {
@@ -47,7 +49,12 @@ impl Heard {
 
     /// Notes what a server said with an answer. Those of before say nothing, and are taken to be right and to have room.
     pub(crate) fn hear(&self, from: NodeId, word: Option<Word>) {
-        let word = word.unwrap_or_else(|| Word { time_us: (self.clock)(), has_room: true, is_slow: false });
+        let word = word.unwrap_or_else(|| Word {
+            time_us: (self.clock)(),
+            has_room: true,
+            is_slow: false,
+            reads_deltas: false,
+        });
         self.words.lock().expect(NO_PANIC).insert(from, (word, Instant::now()));
     }
 
@@ -101,7 +108,7 @@ mod tests {
     const NOW_US: u64 = 1_700_000_000_000_000;
 
     fn at(time_us: u64) -> Option<Word> {
-        Some(Word { time_us, has_room: true, is_slow: false })
+        Some(Word { time_us, has_room: true, is_slow: false, reads_deltas: false })
     }
 
     /// What the first of so many servers writes into the log when its clock shows `mine`.

@@ -11,6 +11,9 @@ mod blocks_suite;
 mod closing_suite;
 mod command;
 mod consensus;
+mod delta;
+#[cfg(test)]
+mod delta_suite;
 mod deviation;
 #[cfg(test)]
 mod disk_suite;
@@ -60,6 +63,7 @@ mod refused;
 #[cfg(test)]
 mod replaced_suite;
 mod replay;
+mod requests_head;
 mod response;
 mod roll_call;
 mod scrub_status;

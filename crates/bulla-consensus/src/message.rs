@@ -228,13 +228,18 @@ pub(crate) fn read_reply(bytes: &Bytes) -> Result<(Reply, Bytes), WireError> {
 }
 
 /// Lays out an answer. Behind those to a leader or a candidate follows what this server says of itself: the time in 8 bytes,
-/// a byte that is 1 if its disk has room, and another 1 only if that is slow.
+/// a byte that is 1 if its disk has room, another if that is slow, and a third if it reads deltas. Of the last two, a 0 at
+/// the end is left out.
 pub(crate) fn reply(reply: &Reply, word: Word) -> Bytes {
     let head = wire::encode(reply);
     match reply {
         Reply::Append(_) | Reply::Vote { .. } => {
-            let slow: &[u8] = if word.is_slow { &[1] } else { &[] };
-            [&head[..], &word.time_us.to_be_bytes(), &[u8::from(word.has_room)], slow].concat().into()
+            let more: &[u8] = match (word.is_slow, word.reads_deltas) {
+                (is_slow, true) => &[is_slow.into(), 1],
+                (true, false) => &[1],
+                (false, false) => &[],
+            };
+            [&head[..], &word.time_us.to_be_bytes(), &[u8::from(word.has_room)], more].concat().into()
         }
         _ => head,
     }
@@ -242,8 +247,9 @@ pub(crate) fn reply(reply: &Reply, word: Word) -> Bytes {
 
 /// What a server says of itself behind such an answer.
 pub(crate) fn word(rest: &[u8]) -> Option<Word> {
-    let (time_us, [has_room, slow @ ..]) = rest.split_first_chunk()? else { return None };
-    Some(Word { time_us: u64::from_be_bytes(*time_us), has_room: *has_room == 1, is_slow: slow.starts_with(&[1]) })
+    let (time_us, said @ [_, ..]) = rest.split_first_chunk()? else { return None };
+    let [has_room, is_slow, reads_deltas] = [0, 1, 2].map(|at| said.get(at) == Some(&1));
+    Some(Word { time_us: u64::from_be_bytes(*time_us), has_room, is_slow, reads_deltas })
 }
 
 /// Lays out a piece of a block file.

@@ -6,7 +6,8 @@ use std::path::Path;
 use std::{env, fs};
 
 use bincode::{Decode, Encode};
-use bulla_storage::Incarnation;
+use bulla_ledger::{PartyId, RecordId, Transfer};
+use bulla_storage::{Batch, Incarnation, Item};
 use openraft::raft::AppendEntriesRequest;
 
 use crate::admission::{Admission, Memory};
@@ -145,7 +146,7 @@ fn bytes_of(line: &str) -> Option<(&str, &str)> {
 }
 
 /// An append with one entry of each kind, and what a server says of itself behind its answer.
-fn with_what_follows() -> [String; 2] {
+fn with_what_follows() -> [String; 3] {
     let payloads = [Payload::Blank, Payload::Normal(command::close(8, 99)), Payload::Membership(membership())];
     let entries = (43..).zip(payloads).map(|(index, payload)| Entry { log_id: wire::log_id(7, index), payload });
     let append = message::append(&AppendEntriesRequest {
@@ -154,11 +155,38 @@ fn with_what_follows() -> [String; 2] {
         entries: entries.collect(),
         leader_commit: None,
     });
-    let word = Word { time_us: 5, has_room: true, is_slow: false };
+    let word = Word { time_us: 5, has_room: true, is_slow: false, reads_deltas: false };
     [
         line("append of a blank entry, a command and a membership", &append),
         line("answer to it", &message::reply(&Reply::Append(AppendReply::Success), word)),
+        line(
+            "answer of a server that reads deltas",
+            &message::reply(&Reply::Append(AppendReply::Success), Word { reads_deltas: true, ..word }),
+        ),
     ]
+}
+
+/// Two requests, one with a payload, in both of their forms.
+fn commands() -> [String; 2] {
+    let item = |id, payload| Item {
+        transfer: Transfer::enroll(RecordId::from_bytes([id; 16]), PartyId::from_bytes([7; 16])),
+        payload,
+    };
+    let payload = bulla_ledger::Payload { salt: [9; 32], bytes: b"{}".to_vec() };
+    let batches = [Batch { atomic: true, items: vec![item(1, None), item(2, Some(payload))] }.into()];
+    [
+        line("command of requests", &command::requests(5, batches.iter()).0),
+        line("command of their deltas", &command::deltas(5, batches.iter()).0),
+    ]
+}
+
+#[test]
+fn whatever_a_server_says_of_itself_is_heard_as_it_was_said() {
+    for said in 0..8 {
+        let word = Word { time_us: 5, has_room: said & 1 != 0, is_slow: said & 2 != 0, reads_deltas: said & 4 != 0 };
+        let (_, rest) = message::read_reply(&message::reply(&Reply::Append(AppendReply::Success), word)).unwrap();
+        assert_eq!(message::word(&rest), Some(word));
+    }
 }
 
 #[test]
@@ -169,7 +197,7 @@ fn servers_of_one_protocol_version_write_every_message_alike() {
     let head = format!("peer protocol {}", version.split_once(';').unwrap().0);
 
     let groups = [lines("request", &requests()), lines("reply", &replies()), lines("admission", &admissions())];
-    let messages = [groups.concat(), with_what_follows().to_vec()].concat();
+    let messages = [groups.concat(), with_what_follows().to_vec(), commands().to_vec()].concat();
     let golden = crates.join("bulla-consensus/golden/messages.txt");
     let text = fs::read_to_string(&golden).unwrap_or_default();
     if let Some(kept) = text.strip_prefix(&format!("{head}\n")) {

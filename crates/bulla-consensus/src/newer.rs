@@ -1,9 +1,12 @@
 //! Entries of a newer leader that this release could not apply: refused before they are in the log.
 //!
 //! Once such an entry is committed here, applying it stops the server, at every start anew. Refused by a majority, it is
-//! never committed, and the others go on without it as soon as the newer server has stopped.
+//! never committed, and the others go on without it as soon as the newer server has stopped. So a leader uses a new form of
+//! its own accord only when all have said that they read it.
 
 use std::sync::atomic::Ordering;
+
+use openraft::async_runtime::watch::WatchReceiver;
 
 use crate::command;
 use crate::engine::Engine;
@@ -11,6 +14,15 @@ use crate::transport::NodeId;
 use crate::types::{Entry, Payload};
 
 impl Engine {
+    /// Whether every other server, learners too, has lately said that it reads deltas. One that is silent may come back with an
+    /// older release.
+    pub(crate) fn all_read_deltas(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let mut others = metrics.membership_config.nodes().filter(|(node_id, _)| **node_id != self.settings.node_id);
+        others.all(|(node_id, _)| self.heard.lately(*node_id).is_some_and(|word| word.reads_deltas))
+    }
+
     /// Refuses entries whose command this release does not know. The operator is told once of each, however often it is
     /// sent.
     ///
@@ -82,7 +94,8 @@ mod tests {
 
         let id = Uuid::from_u128(7);
         let item = Item { transfer: Transfer::enroll(RecordId(id), PartyId(id)), payload: None };
-        let enroll = command::requests(1, [Batch { atomic: false, items: vec![item] }.into()].iter());
+        let batches = [Batch { atomic: false, items: vec![item] }.into()];
+        let (enroll, deltas) = (command::requests(1, batches.iter()), command::deltas(1, batches.iter()));
         let request = enroll.0.len() - Transfer::LEN;
         let success = Reply::Append(AppendReply::Success);
         assert_eq!(append(&follower, 1, 0, enroll.clone()).await, success);
@@ -90,6 +103,7 @@ mod tests {
             ("a command", changed(&command::close(0, 1), 1, 0x7F)),
             ("an act", changed(&enroll, request + 88, 0x7F)),
             ("a flag", changed(&enroll, request + 89, 0x80)),
+            ("an act in deltas", changed(&deltas, deltas.0.len() - Transfer::LEN + 88, 0x7F)),
         ];
         for (what, command) in newer {
             let reply = append(&follower, 1, 1, command).await;

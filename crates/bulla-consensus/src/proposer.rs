@@ -183,7 +183,8 @@ impl Proposer {
         self.proposed_bytes += bytes;
         self.load_seen = self.load_seen.map(|_| Instant::now());
         self.expected.since.get_or_insert_with(|| Since::now(now_us));
-        let command = command::requests(now_us, batches());
+        let lay_out = if self.engine.all_read_deltas() { command::deltas } else { command::requests };
+        let command = lay_out(now_us, batches());
         let (ticket, surprised) = (self.ticket.clone(), self.surprised.clone());
         let decided = self.send(command).await;
         tokio::spawn(async move {

@@ -86,7 +86,7 @@ pub fn change_lookup(dir: &Path, record_id: RecordId, other: RecordId) -> Result
 }
 
 /// Changes who a request in the Raft log says receives the asset: one that is agreed on, but not in a block yet, and
-/// will be applied from this log when the server starts.
+/// will be applied from this log when the server starts. It is to be alone in its entry: of several, only the first need be whole.
 ///
 /// # Errors
 /// [`StorageError::Unknown`] when no entry holds such a request, [`StorageError::InUse`] when the server runs.

@@ -93,6 +93,7 @@ pub(crate) fn settings(node_id: NodeId, voters: NodeId) -> Settings {
         election_ms_max: 700_000,
         entry_bytes_max: 1 << 20,
         in_flight_entries_max: 4,
+        linger_ms_max: 0,
         append_entries_max: 64,
         append_bytes_max: 1 << 20,
         lag_entries_max: 4,

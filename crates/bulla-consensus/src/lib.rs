@@ -35,6 +35,9 @@ mod incident;
 pub mod inside;
 mod introduction;
 mod last_entry;
+mod linger;
+#[cfg(test)]
+mod linger_suite;
 mod local;
 mod log_store;
 #[cfg(test)]

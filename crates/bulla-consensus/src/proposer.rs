@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::command;
 use crate::engine::Engine;
+use crate::linger::{LONG_ENTRY_BYTES, Linger};
 use crate::membership::WantedServers;
 use crate::response::Response;
 use crate::state_machine::Progress;
@@ -30,9 +31,7 @@ pub(crate) const UNSTORED_TABLES_MAX: u64 = 4;
 /// A disk that stores no table for so long hangs. Some are stored together, so a slow one may take seconds.
 const DISK_HANGS: Duration = Duration::from_secs(10);
 
-/// A short entry waits so that more joins it. One of so many bytes gains nothing by that, and while it waits for a disk,
-/// processors have nothing to do: so many of them may be under way in the place of a short one.
-const LONG_ENTRY_BYTES: usize = 96 << 10;
+/// While a long entry waits for a disk, processors have nothing to do: so many may be under way in the place of a short one.
 const LONG_FOR_ONE: u32 = 3;
 
 /// Requests that are repeated or refused again add nothing to a table, and stay in the log until a block covers them. After so
@@ -45,6 +44,7 @@ const PAUSES_IN_AN_AGE: u32 = 10;
 pub(crate) struct Proposer {
     engine: Arc<Engine>,
     in_flight: Arc<Semaphore>,
+    linger: Linger,
     /// Held by everything that is proposed and not answered yet.
     ticket: Arc<()>,
     /// The open table as it will be once everything under way is applied.
@@ -79,7 +79,8 @@ impl Proposer {
         let in_flight = Arc::new(Semaphore::new(engine.settings.in_flight_entries_max * LONG_FOR_ONE as usize));
         let expected = ExpectedTable::of(&engine);
         let (ticket, surprised) = (Arc::new(()), Arc::default());
-        Proposer { engine, in_flight, ticket, expected, proposed_bytes: 0, load_seen: None, surprised }
+        let linger = Linger::new(Duration::from_millis(engine.settings.linger_ms_max));
+        Proposer { engine, in_flight, linger, ticket, expected, proposed_bytes: 0, load_seen: None, surprised }
     }
 
     /// Proposes what comes through `queue`, until the node stops.
@@ -108,9 +109,7 @@ impl Proposer {
                     answer_each(waiting.all(), Err(Undecided::TryAgain));
                     break;
                 };
-                while let Ok(submission) = queue.try_recv() {
-                    waiting.push(submission);
-                }
+                self.linger.fill(&mut waiting, &mut queue).await;
                 self.propose(waiting.gather(self.engine.settings.entry_bytes_max), slot).await;
                 // Under load the tick above may not come for long.
                 self.look_at_the_disk().await;
@@ -185,6 +184,7 @@ impl Proposer {
         self.expected.since.get_or_insert_with(|| Since::now(now_us));
         let lay_out = if self.engine.all_read_deltas() { command::deltas } else { command::requests };
         let command = lay_out(now_us, batches());
+        let under_way = self.linger.went(&submissions);
         let (ticket, surprised) = (self.ticket.clone(), self.surprised.clone());
         let decided = self.send(command).await;
         tokio::spawn(async move {
@@ -192,7 +192,7 @@ impl Proposer {
             if !matches!(decided, Some(Ok(_))) {
                 surprised.store(true, Ordering::Relaxed);
             }
-            drop((slot, ticket));
+            drop((under_way, slot, ticket));
             answer_each(submissions, decision(decided));
         });
     }

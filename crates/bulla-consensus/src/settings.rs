@@ -44,6 +44,8 @@ pub struct Settings {
     pub entry_bytes_max: usize,
     /// Entries proposed and not answered yet. A long one counts a third.
     pub in_flight_entries_max: usize,
+    /// How long a short entry waits at most for as many submissions as were under way before it, in milliseconds.
+    pub linger_ms_max: u64,
     /// Entries in one message to a peer.
     pub append_entries_max: u64,
     /// Bytes of entries in one message to a peer.

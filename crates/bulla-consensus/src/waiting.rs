@@ -48,12 +48,15 @@ const ENTRY_RECORDS_MAX: usize = 16_384;
 pub(crate) struct Waiting {
     short: VecDeque<Submission>,
     long: VecDeque<Submission>,
+    /// Of all of them.
+    bytes: usize,
     /// Whether the last entry began with a short one.
     were_short_first: bool,
 }
 
 impl Waiting {
     pub(crate) fn push(&mut self, submission: Submission) {
+        self.bytes += submission.bytes;
         match submission.is_short {
             true => self.short.push_back(submission),
             false => self.long.push_back(submission),
@@ -64,11 +67,16 @@ impl Waiting {
         self.short.is_empty() && self.long.is_empty()
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.short.len() + self.long.len()
+    }
+
     pub(crate) fn bytes(&self) -> usize {
-        self.short.iter().chain(&self.long).map(|submission| submission.bytes).sum()
+        self.bytes
     }
 
     pub(crate) fn all(&mut self) -> Vec<Submission> {
+        self.bytes = 0;
         self.short.drain(..).chain(self.long.drain(..)).collect()
     }
 
@@ -91,6 +99,7 @@ impl Waiting {
                 gathered.extend(kind.pop_front());
             }
         }
+        self.bytes -= bytes;
         gathered
     }
 }

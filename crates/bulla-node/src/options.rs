@@ -100,6 +100,7 @@ impl NodeOptions {
             election_ms_max: u64::from(self.raft.election_ms_max),
             entry_bytes_max: self.raft.entry_bytes_max as usize,
             in_flight_entries_max: self.raft.in_flight_entries_max as usize,
+            linger_ms_max: u64::from(self.raft.linger_ms_max),
             append_entries_max: u64::from(self.raft.append_entries_max),
             append_bytes_max: self.raft.append_bytes_max as usize,
             lag_entries_max: self.raft.lag_entries_max,

@@ -58,7 +58,13 @@ pub type Submitted = Arc<Mutex<Option<Result<Vec<Answer>, SubmitError>>>>;
 
 impl Server {
     /// One of so many servers, which has its keys and has not run yet.
-    pub fn found(identity: Identity, servers: u64, bug: Option<Planted>, mut chance: Chance) -> Self {
+    pub fn found(
+        identity: Identity,
+        servers: u64,
+        linger_ms_max: u64,
+        bug: Option<Planted>,
+        mut chance: Chance,
+    ) -> Self {
         let disk = MemoryDisk::new(Contents::default());
         identity::create(disk.path(HOME), &identity).expect("a new identity on a disk that works");
         let (clock_us, disk_ms_max) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(1)));
@@ -73,7 +79,7 @@ impl Server {
             Arc::new(move || read_clock.load(Ordering::Relaxed)),
             Workers::Simulated { disk_time: Arc::new(disk_time), bug: bug.and_then(|bug| bug.code) },
         );
-        let settings = settings(identity.node_id, servers, clock, workers);
+        let settings = Settings { linger_ms_max, ..settings(identity.node_id, servers, clock, workers) };
         let lie = bug.and_then(|bug| bug.disk);
         Self {
             identity,

@@ -24,6 +24,7 @@ pub fn settings(node_id: NodeId, servers: u64, clock: Clock, workers: Workers) -
         election_ms_max: ELECTION_MS_MAX,
         entry_bytes_max: 1 << 16,
         in_flight_entries_max: 4,
+        linger_ms_max: 0,
         append_entries_max: 16,
         append_bytes_max: 1 << 16,
         lag_entries_max: 40,

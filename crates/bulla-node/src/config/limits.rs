@@ -24,7 +24,7 @@ fn bounds(file: &ClusterFile, findings: &mut Findings) {
     let ClusterFile { seal, limits, raft, storage, scrub, .. } = file;
     let records = u64::from(SealSection::RECORDS_MAX);
     let batch = u64::from(LimitsSection::BATCH_RECORDS_MAX);
-    let bounds: [(&str, u64, u64, u64); 31] = [
+    let bounds: [(&str, u64, u64, u64); 32] = [
         // setting                      value                              from                   to
         ("seal.records_max",            seal.records_max.into(),           1,                     records),
         ("seal.bytes_max",              seal.bytes_max.into(),             LARGEST_REQUEST_BYTES, GIB),
@@ -46,6 +46,7 @@ fn bounds(file: &ClusterFile, findings: &mut Findings) {
         ("raft.election_ms_max",        raft.election_ms_max.into(),       11,                    HOUR_MS),
         ("raft.entry_bytes_max",        raft.entry_bytes_max.into(),       LARGEST_REQUEST_BYTES, 16 * MIB),
         ("raft.in_flight_entries_max",  raft.in_flight_entries_max.into(), 1,                     256),
+        ("raft.linger_ms_max",          raft.linger_ms_max.into(),         0,                     100),
         ("raft.append_entries_max",     raft.append_entries_max.into(),    1,                     4_096),
         ("raft.append_bytes_max",       raft.append_bytes_max.into(),      LARGEST_REQUEST_BYTES, 64 * MIB),
         ("raft.lag_entries_max",        raft.lag_entries_max,              1,                     1_000_000_000),

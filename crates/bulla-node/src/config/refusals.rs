@@ -35,8 +35,8 @@ fn a_mistyped_name_is_answered_with_the_nearest_one() {
               line 4: this [[node]] has no `http`; add one, like `http = "127.0.0.1:7601"`
               line 7: unknown key `htpp` in [[node]]; did you mean `http`?
               line 26: unknown key `record_max` in [seal]; did you mean `records_max`?
-              line 46: unknown key `colour` in [raft]; [raft] has append_bytes_max, append_entries_max, election_ms_max, election_ms_min, entry_bytes_max, heartbeat_ms, in_flight_entries_max, lag_entries_max, snapshot_ms_max
-              line 56: unknown section `store`; did you mean `storage`?
+              line 46: unknown key `colour` in [raft]; [raft] has append_bytes_max, append_entries_max, election_ms_max, election_ms_min, entry_bytes_max, heartbeat_ms, in_flight_entries_max, lag_entries_max, linger_ms_max, snapshot_ms_max
+              line 57: unknown section `store`; did you mean `storage`?
         "#]],
     );
 }
@@ -57,7 +57,7 @@ fn a_value_of_the_wrong_kind_is_answered_with_an_example() {
               line 28: `age_ms_max`: invalid type: string "1s", expected u32; write it like `age_ms_max = 1000`
               line 30: `require`: unknown variant `majority`, expected `all-voters`; write it like `require = "all-voters"`
               line 38: `connections_max`: invalid value: integer `99999999999`, expected u32; write it like `connections_max = 4096`
-              line 64: `insecure`: invalid type: string "yes", expected a boolean; write it like `insecure = false`
+              line 65: `insecure`: invalid type: string "yes", expected a boolean; write it like `insecure = false`
         "#]],
     );
     check(
@@ -150,7 +150,7 @@ fn a_server_must_have_an_id_a_name_a_directory_and_addresses() {
               line 14: http = "localhost" has no port between 1 and 65535 at its end; write a host and a port, such as 10.0.0.1:7601 or ledger-1.example.org:7601
               line 22: peer = "10.0.0.300:7703" does not begin with an IP address or a host name; write a host and a port, such as 10.0.0.1:7601 or ledger-1.example.org:7601
               line 23: node 3 has no data directory; name the directory that it keeps everything in
-              line 64: insecure peers, but others can reach node-1; set insecure = false, or let every peer address be a loopback address
+              line 65: insecure peers, but others can reach node-1; set insecure = false, or let every peer address be a loopback address
         "#]],
     );
 }
@@ -172,7 +172,7 @@ fn peers_without_tls_must_stay_on_this_machine() {
         &[("127.0.0.1:7702", "10.0.0.2:7702"), ("127.0.0.1:7703", "[::1]:7703")],
         &expect![[r#"
             cluster.toml is refused:
-              line 64: insecure peers, but others can reach node-2; set insecure = false, or let every peer address be a loopback address
+              line 65: insecure peers, but others can reach node-2; set insecure = false, or let every peer address be a loopback address
         "#]],
     );
 }
@@ -200,22 +200,22 @@ fn witnesses_must_be_written_right_and_told_apart() {
         &text,
         &expect![[r#"
             cluster.toml is refused:
-              line 77: this witness has the same url as the one on line 74; name each witness once; one that counts twice is no second one
-              line 78: this witness has the same name as the one on line 75; name each witness once; one that counts twice is no second one
-              line 81: this witness has the same key as the one on line 75; name each witness once; one that counts twice is no second one
-              line 83: url = "ftp://w.example" is no URL of a witness; write http://host:port or https://host:port, perhaps with a path after it; what is sent is public and what is answered is signed, so either will do
-              line 86: url = "http://w.example:7901?x" is no URL of a witness; write http://host:port or https://host:port, perhaps with a path after it; what is sent is public and what is answered is signed, so either will do
-              line 87: vkey = "w4+3f8e23d3+AQQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE" is not the key of a witness: it is the key of a log; a witness's is of signature type 04; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
-              line 90: vkey = "w5" is not the key of a witness: a verifier key is written <name>+<8 hexadecimal digits>+<base64>; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
-              line 93: this witness has the name of the node "node-2"; let somebody else run it, under another name: servers cannot witness themselves
-              line 96: vkey = "ml-dsa-44+00000000+BgAA" is not the key of a witness: it is of signature type 06, and only Ed25519 keys are used here: 01 for logs, 04 for witnesses; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
+              line 78: this witness has the same url as the one on line 75; name each witness once; one that counts twice is no second one
+              line 79: this witness has the same name as the one on line 76; name each witness once; one that counts twice is no second one
+              line 82: this witness has the same key as the one on line 76; name each witness once; one that counts twice is no second one
+              line 84: url = "ftp://w.example" is no URL of a witness; write http://host:port or https://host:port, perhaps with a path after it; what is sent is public and what is answered is signed, so either will do
+              line 87: url = "http://w.example:7901?x" is no URL of a witness; write http://host:port or https://host:port, perhaps with a path after it; what is sent is public and what is answered is signed, so either will do
+              line 88: vkey = "w4+3f8e23d3+AQQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE" is not the key of a witness: it is the key of a log; a witness's is of signature type 04; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
+              line 91: vkey = "w5" is not the key of a witness: a verifier key is written <name>+<8 hexadecimal digits>+<base64>; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
+              line 94: this witness has the name of the node "node-2"; let somebody else run it, under another name: servers cannot witness themselves
+              line 97: vkey = "ml-dsa-44+00000000+BgAA" is not the key of a witness: it is of signature type 06, and only Ed25519 keys are used here: 01 for logs, 04 for witnesses; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
         "#]],
     );
     check_text(
         &format!("{}\n[[witness]]\nurl = 'http://a'\n", good().to_toml()),
         &expect![[r#"
             cluster.toml is refused:
-              line 73: this [[witness]] has no `vkey`; add one, like `vkey = "witness.example.org+e0272042+BAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"`
+              line 74: this [[witness]] has no `vkey`; add one, like `vkey = "witness.example.org+e0272042+BAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"`
         "#]],
     );
 }
@@ -230,14 +230,14 @@ fn a_witness_is_asked_neither_without_a_pause_nor_hardly_ever() {
         &with(0),
         &expect![[r#"
             cluster.toml is refused:
-              line 76: every_s is 0; choose 1 to 600
+              line 77: every_s is 0; choose 1 to 600
         "#]],
     );
     check_text(
         &with(601),
         &expect![[r#"
             cluster.toml is refused:
-              line 76: every_s is 601; choose 1 to 600
+              line 77: every_s is 601; choose 1 to 600
         "#]],
     );
 }
@@ -248,14 +248,14 @@ fn servers_that_others_can_reach_must_ask_who_calls() {
         &[("http = \"127.0.0.1:7602\"", "http = '10.0.0.2:7602'"), ("http = \"127.0.0.1:7603\"", "http = '[::]:7603'")],
         &expect![[r#"
             cluster.toml is refused:
-              line 70: others can reach node-2, node-3, and nobody is asked who they are; write `tokens = "tokens.toml"` under [access] and make a token with `bulla token create`; or, where something else keeps strangers out, write `insecure = true` there
+              line 71: others can reach node-2, node-3, and nobody is asked who they are; write `tokens = "tokens.toml"` under [access] and make a token with `bulla token create`; or, where something else keeps strangers out, write `insecure = true` there
         "#]],
     );
     check(
         &[("[access]\n", "[access]\ncertificate = 'server.crt'\n")],
         &expect![[r#"
             cluster.toml is refused:
-              line 71: a certificate and its key are named together; name both, or neither to use those that `bulla keygen` makes
+              line 72: a certificate and its key are named together; name both, or neither to use those that `bulla keygen` makes
         "#]],
     );
 }
@@ -267,25 +267,25 @@ fn timestamps_must_have_an_authority_that_can_be_asked() {
         &with("url = 'ftp://t.example'\ncertificate = ''\nevery_s = 0"),
         &expect![[r#"
             cluster.toml is refused:
-              line 74: url = "ftp://t.example" is no URL of a timestamping authority; write http://host or https://host, perhaps with a port and a path; what is sent is a hash and what is answered is signed, so either will do
-              line 75: certificate is empty; name the file with the certificate of the authority, or leave the setting out
-              line 76: timestamp.every_s is 0; choose 1 to 2678400
+              line 75: url = "ftp://t.example" is no URL of a timestamping authority; write http://host or https://host, perhaps with a port and a path; what is sent is a hash and what is answered is signed, so either will do
+              line 76: certificate is empty; name the file with the certificate of the authority, or leave the setting out
+              line 77: timestamp.every_s is 0; choose 1 to 2678400
         "#]],
     );
     check_text(
         &with("every_s = 2678401"),
         &expect![[r#"
             cluster.toml is refused:
-              line 73: url = "" is no URL of a timestamping authority; write http://host or https://host, perhaps with a port and a path; what is sent is a hash and what is answered is signed, so either will do
-              line 74: timestamp.every_s is 2678401; choose 1 to 2678400
+              line 74: url = "" is no URL of a timestamping authority; write http://host or https://host, perhaps with a port and a path; what is sent is a hash and what is answered is signed, so either will do
+              line 75: timestamp.every_s is 2678401; choose 1 to 2678400
         "#]],
     );
     check_text(
         &with("url = 3\nevry_s = 60"),
         &expect![[r#"
             cluster.toml is refused:
-              line 74: `url`: invalid type: integer `3`, expected a string; write it like `url = "http://timestamp.example.org"`
-              line 75: unknown key `evry_s` in [timestamp]; did you mean `every_s`?
+              line 75: `url`: invalid type: integer `3`, expected a string; write it like `url = "http://timestamp.example.org"`
+              line 76: unknown key `evry_s` in [timestamp]; did you mean `every_s`?
         "#]],
     );
 }
@@ -373,7 +373,7 @@ fn an_entry_must_fit_into_the_queue_a_message_and_the_cache() {
         &expect![[r#"
             cluster.toml is refused:
               line 27: seal.bytes_max is 33554432, storage.disk_reserve_bytes only 1048576; what is recorded must still find room as a block; lower the one or raise the other
-              line 52: raft.append_bytes_max is 4194304, storage.log_cache_bytes only 1048576; a message is sent from the cache; lower the one or raise the other
+              line 53: raft.append_bytes_max is 4194304, storage.log_cache_bytes only 1048576; a message is sent from the cache; lower the one or raise the other
         "#]],
     );
 }

@@ -85,6 +85,8 @@ pub struct RaftSection {
     pub entry_bytes_max: u32,
     /// Entries proposed and not yet applied, at once. One of 96 KiB or more counts a third.
     pub in_flight_entries_max: u32,
+    /// How long an entry of less than 96 KiB waits at most for as many callers as were there just before, in milliseconds; 0 for never.
+    pub linger_ms_max: u32,
     /// Entries in one message to a follower.
     pub append_entries_max: u32,
     /// Bytes of entries in one message to a follower.
@@ -196,6 +198,7 @@ impl Default for RaftSection {
             election_ms_max: 2_000,
             entry_bytes_max: 1_048_320,
             in_flight_entries_max: 2,
+            linger_ms_max: 2,
             append_entries_max: 64,
             append_bytes_max: 4_194_304,
             lag_entries_max: 64,

@@ -16,7 +16,7 @@ use bulla_sealing::{Attestation, ConfigNode, Hash};
 use bulla_storage::EncodedBatch;
 use bytes::Bytes;
 
-use crate::delta::{self, Deltas};
+use crate::delta::{self, Deltas, Request};
 use crate::requests_head::{BatchHead, RequestsHead};
 use crate::types::Command;
 use crate::wire::{self, WireError};
@@ -118,15 +118,15 @@ pub(crate) fn read(bytes: &Bytes) -> Result<Content, WireError> {
 }
 
 /// Whether this release knows what the command asks for. Every follower looks at every command before it is in the log, so
-/// requests are not put together for that.
+/// deltas are not put together for that.
 ///
 /// # Errors
 /// What it does not know: the command, an act or a flag.
 pub(crate) fn check_known(bytes: &Bytes) -> Result<(), WireError> {
-    let check = |request: &[u8]| Transfer::decode(request).map(drop).map_err(|error| WireError::new(WHAT, error));
+    let check = |request: &Request| Transfer::decode(request).map(drop).map_err(|error| WireError::new(WHAT, error));
     match wire::decode_prefix(WHAT, bytes)? {
-        (Head::Requests(_), rest) => rest.chunks(Transfer::LEN).try_for_each(check),
-        (Head::Deltas(head), rest) => Deltas::new(head.count(), rest)?.try_for_each(|request| check(request)),
+        (Head::Requests(head), rest) => head.batches(bytes.slice_ref(rest)).map(drop),
+        (Head::Deltas(head), rest) => Deltas::new(head.count(), rest)?.try_for_each(check),
         _ => read(bytes).map(drop),
     }
 }

@@ -22,15 +22,14 @@ pub(crate) const LONG_ENTRY_BYTES: usize = 96 << 10;
 /// Knows for how many submissions an entry waits.
 pub(crate) struct Linger {
     time_max: Duration,
-    /// Those in short entries that were under way when the last entry went, with its own.
-    expected: usize,
-    /// How many each of those entries has. Whoever answers it holds that number too, until then.
+    /// How many each short entry has that was under way when the last one went, that one too. Whoever answers an entry holds
+    /// its number as well, until then.
     under_way: Vec<Arc<usize>>,
 }
 
 impl Linger {
     pub(crate) fn new(time_max: Duration) -> Linger {
-        Linger { time_max, expected: 0, under_way: Vec::new() }
+        Linger { time_max, under_way: Vec::new() }
     }
 
     /// Has all in the queue join those that wait; and what comes, until they are as many as expected, are long, or the time is over.
@@ -50,12 +49,12 @@ impl Linger {
         let entry = Arc::new(if is_short { submissions.len() } else { 0 });
         self.under_way.retain(|entry| Arc::strong_count(entry) > 1);
         self.under_way.push(entry.clone());
-        self.expected = self.under_way.iter().map(|entry| **entry).sum();
         entry
     }
 
     async fn until_enough(&self, waiting: &mut Waiting, queue: &mut mpsc::UnboundedReceiver<Submission>) {
-        while waiting.len() < self.expected
+        let expected = self.under_way.iter().map(|entry| **entry).sum();
+        while waiting.len() < expected
             && waiting.bytes() < LONG_ENTRY_BYTES
             && let Some(submission) = queue.recv().await
         {

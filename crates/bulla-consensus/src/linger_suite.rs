@@ -59,12 +59,12 @@ async fn a_crowd_leaves(leader: &Consensus) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn callers_who_come_back_soon_make_half_as_many_entries_as_without_lingering() {
+async fn callers_who_come_back_soon_make_a_third_as_many_entries_as_without_lingering() {
     let (_servers, leader) = start::<LINGER_MS>().await;
     let lingering = entries_of_a_crowd(&leader).await;
     let (_servers, leader) = start::<0>().await;
     let at_once = entries_of_a_crowd(&leader).await;
-    assert!(2 * lingering <= at_once, "{lingering} entries, and {at_once}");
+    assert!(3 * lingering <= at_once, "{lingering} entries, and {at_once}");
 }
 
 #[tokio::test(start_paused = true)]

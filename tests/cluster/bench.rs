@@ -22,7 +22,7 @@ fn transfers_that_are_refused_or_repeated_do_not_count_as_recorded() {
 
 #[test]
 fn single_requests_and_every_kind_of_question_are_measured_beside_the_load() {
-    for question in ["history", "receipt", "proof"] {
+    for question in ["history", "receipt", "proof", "nothing"] {
         let measured = check(&format!("--nodes 1 --callers 1 --singles 1 --readers 1 --question {question}"));
         assert_eq!(measured["transfers"], 600);
         assert!(measured["singles_ms"].is_object() && measured["read_ms"].is_object(), "{measured}");

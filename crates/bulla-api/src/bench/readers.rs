@@ -25,6 +25,8 @@ pub(crate) enum Question {
     Receipt,
     /// The proof of who has it, which the reader verifies.
     Proof,
+    /// Only whether the server lives: what HTTP alone takes, which bounds all single requests.
+    Nothing,
 }
 
 /// Starts a reader with each of the clients. Resolves when they have asked all questions that are due before it is known what
@@ -92,6 +94,7 @@ async fn read(
                 drop(client.receipt(sample.any(&mut chance).await.0, false).await?)
             }
             (Question::Proof, party) => drop(client.asset_proof(&asset, party).await?),
+            (Question::Nothing, _) => client.live().await?,
         }
         let now = Instant::now();
         answered.push((pace.answered(now), now));

@@ -4,7 +4,7 @@
 //!  requests   a b c d e f g h │ i b j k e f g h │ l b j m e f g h       eight fields of 16 bytes each
 //!  deltas     ff 0d 09 │ a b c d e f g h │ i j k │ l m                  a mask for each, then the fields that they name
 //! ```
-//! Bit 0 of a mask is for the first field. No byte of a field is changed, and some requests have one encoding: the first one
+//! Bit 0 of a mask is for the first field. No byte of a field is changed, and there is only one encoding: the first request
 //! is whole, and no other repeats a field. What a field means is not known here. See decision 77.
 
 use bulla_ledger::Transfer;

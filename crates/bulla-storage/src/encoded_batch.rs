@@ -1,4 +1,4 @@
-//! A batch as it travels: its requests are laid out once, and stay those bytes until they are judged.
+//! A batch as it travels: its requests are laid out once, and judged from those bytes.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

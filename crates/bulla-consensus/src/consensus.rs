@@ -23,6 +23,7 @@ use crate::lost_seals::find_lost_seals;
 use crate::membership::{keep_voters, voters};
 use crate::network::Network;
 use crate::pace::give_way_when_slow;
+use crate::piggyback::Piggyback;
 use crate::proposer::Proposer;
 use crate::purge::keep_log_short;
 use crate::quarantine::QuarantineDoor;
@@ -114,7 +115,13 @@ impl Consensus {
         let (machine, closed) =
             StateMachine::open(store.clone(), progress.clone(), events.clone(), quarantine.clone(), workers.clone())?;
         let heard = Arc::new(Heard::new(settings.node_id, settings.clock.clone()));
-        let network = Network { me: settings.node_id, transport: transport.clone(), heard: heard.clone() };
+        let piggyback = Arc::new(Piggyback::new(settings.linger_max()));
+        let network = Network {
+            me: settings.node_id,
+            transport: transport.clone(),
+            heard: heard.clone(),
+            piggyback: piggyback.clone(),
+        };
         // Before Raft: what it replays from the log may close more tables than fit in memory.
         let storing = Storing {
             store: store.clone(),
@@ -140,6 +147,7 @@ impl Consensus {
             transport,
             settings,
             heard,
+            piggyback,
             progress,
             events,
             stop,

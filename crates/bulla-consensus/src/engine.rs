@@ -22,6 +22,7 @@ use crate::log_store::LogTail;
 use crate::membership::WantedServers;
 use crate::message::{self, Reply, Request};
 use crate::pace::LogLoad;
+use crate::piggyback::Piggyback;
 use crate::quarantine::QuarantineDoor;
 use crate::replay::ReplayFrom;
 use crate::scrubber::Scrubbing;
@@ -42,6 +43,8 @@ pub(crate) struct Engine {
     pub(crate) settings: Settings,
     /// What the others say of themselves.
     pub(crate) heard: Arc<Heard>,
+    /// Which followers can wait to hear what is committed.
+    pub(crate) piggyback: Arc<Piggyback>,
     pub(crate) progress: watch::Sender<Progress>,
     pub(crate) events: broadcast::Sender<Event>,
     pub(crate) stop: watch::Sender<bool>,

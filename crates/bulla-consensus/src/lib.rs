@@ -53,6 +53,9 @@ mod newer;
 mod own_ledger;
 mod pace;
 mod peer;
+mod piggyback;
+#[cfg(test)]
+mod piggyback_suite;
 mod planted;
 mod proposer;
 mod pull;

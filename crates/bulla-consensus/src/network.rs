@@ -5,41 +5,44 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::Stream;
+use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::impls::EmptyNode;
-use openraft::network::RPCOption;
+use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 
 use crate::heard::Heard;
 use crate::message::{self, Reply, Request};
+use crate::piggyback::Piggyback;
 use crate::silence::falls_silent;
 use crate::transport::{Lane, NodeId, Transport, TransportError};
 use crate::types::{LogId, Snapshot, SnapshotManifest, TypeConfig, Vote};
 use crate::wire;
 
 /// Makes the clients that openraft talks to its peers through.
+#[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) me: NodeId,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) heard: Arc<Heard>,
+    pub(crate) piggyback: Arc<Piggyback>,
 }
 
 /// One peer, on one lane.
 pub(crate) struct Peer {
-    me: NodeId,
+    network: Network,
     target: NodeId,
     lane: Lane,
-    transport: Arc<dyn Transport>,
-    heard: Arc<Heard>,
 }
 
 impl Network {
     fn peer(&self, target: NodeId, lane: Lane) -> Peer {
-        Peer { me: self.me, target, lane, transport: self.transport.clone(), heard: self.heard.clone() }
+        Peer { network: self.clone(), target, lane }
     }
 }
 
@@ -63,18 +66,19 @@ type Answered<T> = Result<T, RPCError<TypeConfig>>;
 
 impl Peer {
     async fn call(&self, action: RPCTypes, lane: Lane, request: Bytes, ttl: Duration) -> Answered<Reply> {
-        let answer = self.transport.call(self.target, lane, request, ttl).await.map_err(|error| match error {
-            TransportError::TimedOut => {
-                RPCError::Timeout(Timeout { action, id: self.me, target: self.target, timeout: ttl })
-            }
-            refused_or_unreachable => RPCError::Unreachable(Unreachable::from_string(refused_or_unreachable)),
-        })?;
+        let answer =
+            self.network.transport.call(self.target, lane, request, ttl).await.map_err(|error| match error {
+                TransportError::TimedOut => {
+                    RPCError::Timeout(Timeout { action, id: self.network.me, target: self.target, timeout: ttl })
+                }
+                refused_or_unreachable => RPCError::Unreachable(Unreachable::from_string(refused_or_unreachable)),
+            })?;
         match message::read_reply(&answer) {
             // A peer that is starting or stopping is not asked again at once.
             Ok((Reply::Failed(why), _)) => Err(RPCError::Unreachable(Unreachable::from_string(why))),
             Ok((reply, rest)) => {
                 if matches!(reply, Reply::Append(_) | Reply::Vote { .. }) {
-                    self.heard.hear(self.target, message::word(&rest));
+                    self.network.heard.hear(self.target, message::word(&rest));
                 }
                 Ok(reply)
             }
@@ -120,6 +124,18 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         }
     }
 
+    fn stream_append<'s, S>(
+        &'s mut self,
+        appends: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Answered<BoxStream<'s, Answered<StreamAppendResult<TypeConfig>>>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
+    {
+        let appends = self.network.piggyback.clone().thin_out(self.target, appends);
+        stream_append_sequential(self, Box::pin(appends), option)
+    }
+
     async fn vote(&mut self, rpc: VoteRequest<TypeConfig>, option: RPCOption) -> Answered<VoteResponse<TypeConfig>> {
         self.ask_for_vote(rpc, false, &option).await
     }
@@ -145,7 +161,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             biased;
             closed = cancel => return Err(StreamingError::Closed(closed)),
             reply = answer => reply?,
-            silent = falls_silent(&*self.transport, self.target, SIGN_OF_LIFE) => {
+            silent = falls_silent(&*self.network.transport, self.target, SIGN_OF_LIFE) => {
                 return Err(StreamingError::Unreachable(Unreachable::from_string(silent)));
             }
         };

@@ -93,7 +93,7 @@ impl Consensus {
             Request::Run { height, upto_height, part } => {
                 Reply::Run(self.read(move |ledger| Ok(run_of(ledger, height..=upto_height, part))).await?)
             }
-            Request::Propose { command } => self.propose_for_peer(Command(command.into())).await?,
+            Request::Propose { command } => self.propose_for_peer(from, Command(command.into())).await?,
             Request::Rebuild { since_us, cause, what, held } => {
                 self.engine.report_quarantine(from, since_us, cause, what).map_err(told)?;
                 let durable = self.engine.store.ledger().durable();
@@ -124,18 +124,19 @@ impl Consensus {
                 leader => Reply::NotLeader { leader },
             },
             Request::Members => Reply::Members(self.members_progress().ok_or("not the leader")?),
-            Request::LogLength => match self.engine.led_log_length().await {
-                Some(entries) => Reply::LogLength(entries),
-                None => Reply::NotLeader { leader: None },
-            },
+            Request::LogLength => {
+                self.engine.piggyback.caller_waits_at(from);
+                self.engine.led_log_length().await.map_or(Reply::NotLeader { leader: None }, Reply::LogLength)
+            }
             Request::About => Reply::About(self.about()),
         };
         Ok(Answer::Reply(reply))
     }
 
-    async fn propose_for_peer(&self, command: Command) -> Result<Reply, String> {
+    async fn propose_for_peer(&self, from: NodeId, command: Command) -> Result<Reply, String> {
         match command::read(&command.0).map_err(told)? {
             Content::Requests { batches, .. } => {
+                self.engine.piggyback.caller_waits_at(from);
                 let wired = |batch: &Vec<_>| batch.iter().map(WireAnswer::from).collect();
                 match self.submit_here(batches.into()).await {
                     Ok(Some(answers)) => Ok(Reply::Answers(answers.iter().map(wired).collect())),

@@ -1,6 +1,7 @@
 //! The times and sizes of agreement.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::transport::NodeId;
 use crate::workers::Workers;
@@ -44,7 +45,8 @@ pub struct Settings {
     pub entry_bytes_max: usize,
     /// Entries proposed and not answered yet. A long one counts a third.
     pub in_flight_entries_max: usize,
-    /// How long a short entry waits at most for as many submissions as were under way before it, in milliseconds.
+    /// How long a short entry waits at most for as many submissions as were under way before it, and the word that it is
+    /// committed for the next entry, in milliseconds.
     pub linger_ms_max: u64,
     /// Entries in one message to a peer.
     pub append_entries_max: u64,
@@ -67,6 +69,10 @@ pub struct Settings {
 }
 
 impl Settings {
+    pub(crate) fn linger_max(&self) -> Duration {
+        Duration::from_millis(self.linger_ms_max)
+    }
+
     /// The name of a server.
     pub(crate) fn name_of(&self, node_id: NodeId) -> Option<&str> {
         self.servers.iter().find(|(id, _)| *id == node_id).map(|(_, name)| name.as_str())

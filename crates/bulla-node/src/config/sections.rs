@@ -86,6 +86,7 @@ pub struct RaftSection {
     /// Entries proposed and not yet applied, at once. One of 96 KiB or more counts a third.
     pub in_flight_entries_max: u32,
     /// How long an entry of less than 96 KiB waits at most for as many callers as were there just before, in milliseconds; 0 for never.
+    /// So long, too, the word that it is committed waits for the next entry.
     pub linger_ms_max: u32,
     /// Entries in one message to a follower.
     pub append_entries_max: u32,

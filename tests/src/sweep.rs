@@ -8,12 +8,14 @@
 
 mod directory;
 mod flip;
+mod place;
 mod redb_file;
 mod sample;
 mod tally;
 
 pub use directory::{State, copy};
 pub use flip::{Bench, Flip, Original, Outcome};
-pub use redb_file::{Place, places};
+pub use place::Place;
+pub use redb_file::places;
 pub use sample::{every_bit, sample};
 pub use tally::{Tally, sweep};

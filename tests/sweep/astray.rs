@@ -15,6 +15,7 @@ fn a_sector_that_went_astray_or_is_blank_is_noticed_or_changes_nothing_that_is_r
         for (file, (path, bytes)) in (0..).zip(&original.files) {
             let is_last_write = state == State::Killed && path.starts_with("raft");
             let sectors: Vec<&[u8]> = bytes.chunks(SECTOR).collect();
+            let last = sectors.iter().rposition(|sector| !BLANK.starts_with(sector));
             for (place, sector) in sectors.iter().enumerate().filter(|(_, sector)| !BLANK.starts_with(sector)) {
                 let strays = [
                     ("blank", Some(&BLANK[..])),
@@ -29,7 +30,7 @@ fn a_sector_that_went_astray_or_is_blank_is_noticed_or_changes_nothing_that_is_r
                         Outcome::Noticed(_) => noticed += 1,
                         Outcome::SameData => harmless += 1,
                         // A power cut leaves it so, too (decision 33). Only another server can know that it was written.
-                        Outcome::OtherData(_) if is_last_write && place + 1 == sectors.len() && *stray == BLANK => {}
+                        Outcome::OtherData(_) if is_last_write && Some(place) == last && *stray == BLANK => {}
                         other => failures
                             .push(format!("{state:?}: {}, sector {place} is {which}: {other:?}", path.display())),
                     }

@@ -56,6 +56,7 @@ mod log_segment;
 mod manifest;
 mod mend;
 mod newer_commit;
+mod open_segment;
 pub mod original;
 mod overlay;
 mod packed;

@@ -6,7 +6,7 @@
 //!  item    kind u8 │ index u64 │ bytes u32 │ bytes                                                 (big-endian)
 //! ```
 //! A sector of 512 bytes comes to the disk whole or not at all (decision 25), and before a frame there was nothing where it
-//! is. So a head, which lies within one sector, is there or blank; and a frame whose items do not match their checksum was
+//! is, or zeros. So a head, which lies within one sector, is there or blank; and a frame whose items do not match their checksum was
 //! torn if more of its sectors are blank than when it was written. Else somebody changed it.
 
 use std::ops::Range;

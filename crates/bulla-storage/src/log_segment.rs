@@ -1,4 +1,4 @@
-//! Segments: the files of the Raft log. Each is complete from the moment it has its name, and then only grows.
+//! Segments: the files of the Raft log. Each is complete from the moment it has its name, and then only gains frames.
 
 use bytes::Bytes;
 
@@ -32,7 +32,7 @@ pub(crate) struct Segment {
     pub(crate) begin: Begin,
     pub(crate) bytes: Bytes,
     pub(crate) frames: Vec<Frame>,
-    /// Where the last frame ends. Behind it is at most what a power cut left of another one.
+    /// Where the last frame ends. Behind it are at most zeros, and what a power cut left of another one.
     pub(crate) end: u64,
 }
 

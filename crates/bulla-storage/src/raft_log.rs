@@ -4,7 +4,7 @@
 //!  raft/0000000007.segment   begin: 6 is the oldest that is needed, whose log it is; vote, committed, purged │ a frame │ ...
 //!  raft/0000000008.segment   the same as of when 7 was full │ a frame for each commit, with one fsync
 //! ```
-//! Nothing is changed in its place. What is superfluous goes a segment at a time, or is left out when all of the log is
+//! No frame is changed in its place. What is superfluous goes a segment at a time, or is left out when all of the log is
 //! written again. A segment of nothing but its beginning notes where the log ends, until more is written.
 
 use std::collections::BTreeSet;
@@ -14,12 +14,13 @@ use std::sync::{Mutex, RwLock, RwLockReadGuard};
 
 use bytes::Bytes;
 
-use crate::disk::{Access, DiskFile, DiskPath};
+use crate::disk::{Access, DiskPath};
 use crate::error::StorageError;
 use crate::log_contents::{LogContents, Place, live_after};
 use crate::log_frame::{Frame, Item, encode};
 use crate::log_op::{LogOp, LogState};
 use crate::log_segment::{Begin, Segments};
+use crate::open_segment::OpenSegment;
 use crate::shred::destroy;
 use crate::store::StoreOptions;
 
@@ -39,8 +40,7 @@ struct Writer {
     /// The first one that is still there.
     oldest: u64,
     segment: u64,
-    file: DiskFile,
-    end: u64,
+    file: OpenSegment,
     /// Whether the next segment is there, to say no more than how long this one is.
     is_end_noted: bool,
     /// What is on the disk then is anybody's guess.
@@ -64,14 +64,9 @@ impl RaftLog {
         all.iter().try_for_each(|segment| segments.path(*segment).open_settled(Access::Write).map(drop))?;
         segments.directory.sync_dir()?;
         let Loaded { contents, oldest, segment, end, is_end_noted } = load(&segments, options.log_cache_bytes)?;
-        let file = segments.path(segment).open(Access::Write)?;
-        if file.bytes()? != end {
-            file.cut_to(end)?;
-            file.sync()?;
-        }
+        let file = OpenSegment::at(&segments.path(segment), end)?;
         let without_payloads = BTreeSet::new();
-        let mut writer =
-            Writer { oldest: all[0], segment, file, end, is_end_noted, has_failed: false, without_payloads };
+        let mut writer = Writer { oldest: all[0], segment, file, is_end_noted, has_failed: false, without_payloads };
         let log =
             Self { segments, contents: RwLock::new(contents), options: options.clone(), writer: Mutex::new(None) };
         log.remove_before(&mut writer, oldest)?;
@@ -137,17 +132,15 @@ impl RaftLog {
             panic!("{hole}");
         }
         self.write(|writer| {
-            if writer.end >= self.options.log_segment_bytes {
+            if writer.file.end() >= self.options.log_segment_bytes {
                 self.begin_next(writer)?;
             }
-            let (segment, at) = (writer.segment, writer.end);
+            let (segment, at) = (writer.segment, writer.file.end());
             if may_have_payloads {
                 writer.without_payloads.remove(&segment);
             }
             let frame = Bytes::from(encode(segment, at, &items));
-            writer.file.write_at(at, &frame)?;
-            writer.file.sync()?;
-            writer.end += frame.len() as u64;
+            writer.file.append(&frame, &self.options)?;
             let mut contents = self.contents.write().expect(NO_PANIC);
             let applied = contents.take(&frame, segment, at, &[Frame::whole(&frame)]);
             applied.map_err(|detail| self.segments.corrupt(segment, detail))
@@ -227,7 +220,7 @@ impl RaftLog {
                 let place = self.contents().place(index).expect("nobody else writes").clone();
                 Ok(LogOp::Append { index, entry: self.entry(&place)? })
             });
-            let begin = Begin { oldest: next, bytes_before: writer.end };
+            let begin = Begin { oldest: next, bytes_before: writer.file.end() };
             let end = self.segments.write(next, begin, self.fields().into_iter().map(Ok).chain(entries))?;
             // Until it was read back.
             writer.has_failed = true;
@@ -243,7 +236,12 @@ impl RaftLog {
     /// As [`RaftLog::commit`].
     pub fn note_end(&self) -> Result<(), StorageError> {
         self.write(|writer| {
-            self.segments.write(writer.segment + 1, Begin { oldest: writer.oldest, bytes_before: writer.end }, [])?;
+            writer.file.trim()?;
+            self.segments.write(
+                writer.segment + 1,
+                Begin { oldest: writer.oldest, bytes_before: writer.file.end() },
+                [],
+            )?;
             writer.is_end_noted = true;
             Ok(())
         })
@@ -265,15 +263,15 @@ impl RaftLog {
             let contents = self.contents();
             contents.place(contents.live().start).map_or(next, |place| place.segment)
         };
-        let begin = Begin { oldest, bytes_before: writer.end };
+        let begin = Begin { oldest, bytes_before: writer.file.end() };
         let end = self.segments.write(next, begin, self.fields().into_iter().map(Ok))?;
         writer.without_payloads.insert(next);
         self.go_on(writer, next, end, oldest)
     }
 
     fn go_on(&self, writer: &mut Writer, segment: u64, end: u64, oldest: u64) -> Result<(), StorageError> {
-        let file = self.segments.path(segment).open(Access::Write)?;
-        (writer.segment, writer.file, writer.end, writer.has_failed) = (segment, file, end, false);
+        let file = OpenSegment::at(&self.segments.path(segment), end)?;
+        (writer.segment, writer.file, writer.has_failed) = (segment, file, false);
         self.remove_before(writer, oldest)
     }
 
@@ -335,7 +333,7 @@ impl RaftLog {
             Some(writer) if segment < writer.segment => {
                 self.segments.read(segment + 1).map_or(end, |next| next.begin.bytes_before)
             }
-            Some(writer) => writer.end,
+            Some(writer) => writer.file.end(),
             None => end,
         };
         match end == expected {

@@ -1,4 +1,4 @@
-//! The Raft log in a scrub: every byte of its segments is read and checked.
+//! The Raft log in a scrub: every frame of its segments is read and checked.
 
 use std::ops::RangeInclusive;
 

@@ -37,6 +37,8 @@ pub struct StoreOptions {
     pub log_cache_bytes: usize,
     /// A file of the log that is as long is full, bytes.
     pub log_segment_bytes: u64,
+    /// By how many bytes at a time a file of the log grows while little is written at once; with 0 by what is written.
+    pub log_growth_bytes: u64,
     /// Block files held open at once.
     pub open_blocks_max: usize,
     /// Bytes of the disk that must be free for anything new to be written: what is in the log already must still find
@@ -50,6 +52,7 @@ impl Default for StoreOptions {
             ledger_cache_bytes: 1 << 30,
             log_cache_bytes: 64 << 20,
             log_segment_bytes: 4 << 20,
+            log_growth_bytes: 128 << 10,
             open_blocks_max: 64,
             disk_reserve_bytes: 0,
         }

@@ -24,6 +24,7 @@ pub fn store_options() -> StoreOptions {
         ledger_cache_bytes: 1 << 20,
         log_cache_bytes: 1 << 14,
         log_segment_bytes: 10_000,
+        log_growth_bytes: 2_048,
         open_blocks_max: 4,
         disk_reserve_bytes: 1,
     }

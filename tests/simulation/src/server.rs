@@ -7,7 +7,7 @@ use std::time::Duration;
 use bulla_consensus::{Lane, Member, MemberChange, NodeId, Settings, SubmitError, Transport, Workers};
 use bulla_ledger::RecordId;
 use bulla_storage::{
-    Answer, Batch, Identity, Incarnation, Ledger, StorageError, Store, identity, incarnation, replace,
+    Answer, Batch, Identity, Incarnation, Ledger, StorageError, Store, StoreOptions, identity, incarnation, replace,
 };
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::{Instant, sleep_until};
@@ -26,6 +26,7 @@ pub struct Server {
     pub identity: Identity,
     pub disk: MemoryDisk,
     settings: Settings,
+    options: StoreOptions,
     /// What its disks lie about.
     lie: Option<Lie>,
     clock_us: Arc<AtomicU64>,
@@ -57,14 +58,9 @@ struct Process {
 pub type Submitted = Arc<Mutex<Option<Result<Vec<Answer>, SubmitError>>>>;
 
 impl Server {
-    /// One of so many servers, which has its keys and has not run yet.
-    pub fn found(
-        identity: Identity,
-        servers: u64,
-        linger_ms_max: u64,
-        bug: Option<Planted>,
-        mut chance: Chance,
-    ) -> Self {
+    /// One of so many servers, which has its keys and has not run yet. A thrifty one lingers and piggybacks, its log
+    /// grows in steps.
+    pub fn found(identity: Identity, servers: u64, is_thrifty: bool, bug: Option<Planted>, mut chance: Chance) -> Self {
         let disk = MemoryDisk::new(Contents::default());
         identity::create(disk.path(HOME), &identity).expect("a new identity on a disk that works");
         let (clock_us, disk_ms_max) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(1)));
@@ -79,12 +75,15 @@ impl Server {
             Arc::new(move || read_clock.load(Ordering::Relaxed)),
             Workers::Simulated { disk_time: Arc::new(disk_time), bug: bug.and_then(|bug| bug.code) },
         );
+        let (linger_ms_max, log_growth_bytes) =
+            if is_thrifty { (10, store_options().log_growth_bytes) } else { (0, 0) };
         let settings = Settings { linger_ms_max, ..settings(identity.node_id, servers, clock, workers) };
         let lie = bug.and_then(|bug| bug.disk);
         Self {
             identity,
             disk,
             settings,
+            options: StoreOptions { log_growth_bytes, ..store_options() },
             lie,
             clock_us,
             ahead_us: 0,
@@ -113,7 +112,7 @@ impl Server {
         let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().expect("a runtime");
         let now_us = self.clock_us.load(Ordering::Relaxed);
         self.disk.set_lie(self.lie);
-        let store = Store::open_or_rebuild(self.disk.path(HOME), &self.identity, store_options(), now_us)?;
+        let store = Store::open_or_rebuild(self.disk.path(HOME), &self.identity, self.options.clone(), now_us)?;
         let store = Arc::new(store);
         let member = Arc::new(OnceLock::new());
         let (opened, settings, its_store) = (member.clone(), self.settings.clone(), store.clone());

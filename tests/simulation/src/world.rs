@@ -69,7 +69,7 @@ impl World {
         }
         let count = identities.len() as u64;
         let servers =
-            identities.into_iter().map(|identity| Server::found(identity, count, linger_ms_max(seed), bug, next()));
+            identities.into_iter().map(|identity| Server::found(identity, count, is_thrifty(seed), bug, next()));
         let servers: Vec<Server> = servers.collect();
         servers.iter().for_each(|server| server.disk_ms_max.store(plan.disk_ms_max, Ordering::Relaxed));
         World {
@@ -399,9 +399,9 @@ pub(super) fn is_stormy(seed: u64) -> bool {
     seed % 16 == 8
 }
 
-/// How long short entries may wait for more: they do in one run of eight, likewise.
-fn linger_ms_max(seed: u64) -> u64 {
-    if seed % 16 <= 1 { 10 } else { 0 }
+/// Whether the servers are [thrifty](Server::found): in one run of eight, likewise.
+fn is_thrifty(seed: u64) -> bool {
+    seed % 16 <= 1
 }
 
 /// Whether the id of a new directory says when it was made: in three runs of eight, likewise.

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use bulla_storage::{Identity, StorageError, Store};
 
 use super::directory::{State, make, options};
-use super::redb_file::{Place, places};
+use super::place::{Place, of_segment};
+use super::redb_file::places;
 
 /// A bit of a file of the directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,14 +60,17 @@ impl Original {
         Self { state, files, identity, contents }
     }
 
-    /// What each byte of a file is for, if it is a database.
+    /// What each byte of a file is for, if it is a database, or the segment that a killed node wrote to.
     ///
     /// # Panics
     /// When it is not as redb writes it.
     pub fn places(&self, file: u32) -> Option<Vec<Place>> {
         let (path, bytes) = &self.files[file as usize];
-        let is_database = path.extension().is_some_and(|extension| extension == "redb");
-        is_database.then(|| places(bytes).expect("the file is as redb wrote it"))
+        match path.extension()?.to_str()? {
+            "redb" => Some(places(bytes).expect("the file is as redb wrote it")),
+            "segment" if self.state == State::Killed => of_segment(bytes),
+            _ => None,
+        }
     }
 }
 

@@ -11,30 +11,7 @@
 
 use std::ops::Range;
 
-/// What a byte is for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
-    /// The magic number.
-    Magic,
-    /// The byte of flags that says which commit counts.
-    GodByte,
-    /// Page size and region sizes.
-    Geometry,
-    /// How many regions there are, and pages in the last: what the file's length says too.
-    RegionCounts,
-    /// The commit that counts.
-    PrimarySlot,
-    /// The commit before it.
-    SecondarySlot,
-    /// Nothing, in the first page.
-    HeaderPadding,
-    /// A page of a tree, up to where its last row or key ends.
-    Row,
-    /// A page of a tree, after that.
-    PagePadding,
-    /// A page that no tree of the commit that counts reaches.
-    FreePage,
-}
+use super::place::Place;
 
 /// For each byte of the file, what it is for.
 ///

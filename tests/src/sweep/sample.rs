@@ -1,12 +1,11 @@
 //! Which bits are flipped: all of them, or a fair share of each file.
 
 use super::flip::{Flip, Original};
-use super::redb_file::Place;
 use bulla_simulation::chance::Chance;
 
 /// Every bit of every file that `of` says yes to, in groups that are flipped at once.
 ///
-/// A bit is a group of its own, unless `grouped` and no tree of its database reaches it: then it is flipped together
+/// A bit is a group of its own, unless `grouped` and no tree or frame reaches it: then it is flipped together
 /// with others like it, far apart in the same file. If all of them together change nothing, none of them does; if not,
 /// they are tried one by one.
 pub fn every_bit(original: &Original, grouped: bool, of: impl Fn(&str) -> bool) -> Vec<Vec<Flip>> {
@@ -16,9 +15,7 @@ pub fn every_bit(original: &Original, grouped: bool, of: impl Fn(&str) -> bool) 
             continue;
         }
         let places = original.places(file).filter(|_| grouped);
-        let is_unreached = |at: usize| {
-            places.as_ref().is_some_and(|places| matches!(places[at], Place::FreePage | Place::PagePadding))
-        };
+        let is_unreached = |at: usize| places.as_ref().is_some_and(|places| places[at].is_empty());
         let bits_of = |at: usize| (0..8).map(move |bit| Flip { file, at: at as u32, bit });
         let (unreached, reached): (Vec<usize>, Vec<usize>) = (0..bytes.len()).partition(|at| is_unreached(*at));
         groups.extend(reached.into_iter().flat_map(bits_of).map(|flip| vec![flip]));
@@ -31,7 +28,7 @@ pub fn every_bit(original: &Original, grouped: bool, of: impl Fn(&str) -> bool) 
 }
 
 /// About `count` bits, as many of each file: each is in a stretch of its own, so that none of the file is left out.
-/// Of a database, half of them are where its trees are: most of such a file is nothing.
+/// Of a database or an open segment, half of them are where its trees or frames are: most of such a file is nothing.
 pub fn sample(original: &Original, count: usize, seed: u64) -> Vec<Vec<Flip>> {
     let share = count / original.files.len();
     let mut chance = Chance::new(seed);
@@ -40,7 +37,7 @@ pub fn sample(original: &Original, count: usize, seed: u64) -> Vec<Vec<Flip>> {
         let all: Vec<usize> = (0..bytes.len()).collect();
         let strata = match original.places(file) {
             Some(places) => {
-                let is_free = |at: &usize| matches!(places[*at], Place::FreePage | Place::PagePadding);
+                let is_free = |at: &usize| places[*at].is_empty();
                 let (free, used): (Vec<usize>, Vec<usize>) = all.into_iter().partition(is_free);
                 vec![free, used]
             }

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::flip::{Bench, Flip, Original, Outcome};
-use super::redb_file::Place;
+use super::place::Place;
 
 /// The outcomes of many flips.
 #[derive(Debug, Default)]
@@ -98,6 +98,7 @@ fn judge(outcome: &Outcome, place: Option<Place>) -> Verdict {
         (Outcome::SameData, Some(Place::PagePadding)) => Verdict::Harmless("after the last row of a page"),
         (Outcome::SameData, Some(Place::HeaderPadding)) => Verdict::Harmless("padding of the first page"),
         (Outcome::SameData, Some(Place::SecondarySlot)) => Verdict::Harmless("in the slot of the commit before"),
+        (Outcome::SameData, Some(Place::Unwritten)) => Verdict::Harmless("behind the last frame of the log"),
         (Outcome::SameData, Some(Place::GodByte)) => Verdict::Repaired("a flag, set right by the recovery at opening"),
         (Outcome::SameData, Some(Place::RegionCounts)) => Verdict::Repaired("counted anew from the file's length"),
         _ => Verdict::Undetected,

@@ -9,6 +9,7 @@ mod erasing;
 mod flipped;
 mod forged;
 mod log;
+mod log_growth;
 mod long_tables;
 mod newer_commit;
 mod node;

@@ -133,3 +133,17 @@ async fn a_measurement_whose_servers_are_gone_says_so_and_does_not_wait_for_seal
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && errors.contains("no server answered"), "{errors}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bare_connections_carry_both_formats_and_reads_and_every_transfer_meets_its_fate() {
+    let here = ProcessCluster::prepare(PROGRAM, 1).await;
+    let arguments = "--json bench --bare --nodes 1 --transfers 2000 --batch 100 --callers 2 --depth 2 --singles 1 \
+                     --readers 1 --rejections 10 --repeats 10 --assets 1024 --parties 100";
+    for choices in ["--format json", "--goods quantity", "--question nothing"] {
+        let told = here.succeed(&arguments.split(' ').chain(choices.split(' ')).collect::<Vec<_>>()).await;
+        let told: Value = serde_json::from_str(&told).unwrap();
+        let recorded = told["measured"]["transfers"].as_u64().expect("a count");
+        assert!((1_400..1_800).contains(&recorded), "four of five are new: {told:#}");
+        assert!(told["measured"]["read_per_s"].as_f64() > Some(0.0), "{told:#}");
+    }
+}

@@ -24,7 +24,7 @@ const ARROWS: [(&str, &[&str]); 7] = [
 ];
 
 /// The libraries that say what a crate is about, and who owns each of them.
-const OWNERS: [(&str, &[&str]); 39] = [
+const OWNERS: [(&str, &[&str]); 40] = [
     ("axum", &["bulla-api"]),
     ("bincode", &["bulla-consensus"]),
     ("clap", &["bulla-api"]),
@@ -33,6 +33,7 @@ const OWNERS: [(&str, &[&str]); 39] = [
     ("der", &["bulla-client"]),
     ("ed25519-dalek", &["bulla-sealing"]),
     ("foldhash", &["bulla-client", "bulla-storage"]),
+    ("httparse", &["bulla-api"]),
     ("hyper", &["bulla-api"]),
     ("hyper-util", &["bulla-api"]),
     ("indicatif", &["bulla-api"]),

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bulla_client::Client;
 use futures::future::try_join_all;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::Wanted;
+use super::door::Line;
 use super::load::{Answered, Load, Pace};
 use super::work::Share;
 use crate::cli::{Failure, progress_bar};
@@ -30,36 +30,36 @@ impl Done {
     }
 }
 
-/// Has a caller send with each of the clients, and shows how far they are.
+/// Has each caller send on its lines, and shows how far they are.
 ///
 /// # Errors
 /// As [`Load::call`].
 pub(super) async fn call(
-    in_bulk: Vec<Client>,
-    singles: Vec<Client>,
+    in_bulk: Vec<Vec<Line>>,
+    singles: Vec<Vec<Line>>,
     wanted: &Wanted,
     load: &Arc<Load>,
 ) -> Result<Done, Failure> {
     let Wanted { extent, batch, depth, time, transfers, rate, .. } = *wanted;
     // Each a task of its own, as callers are in a program: in one, they would wait for each other.
     let mut callers = JoinSet::new();
-    let mut start = |client: Client, batch, paces: Vec<(u64, Pace)>, is_single| {
+    let mut start = |lines: Vec<Line>, batch, paces: Vec<(u64, Pace)>, is_single| {
         let load = Arc::clone(load);
         callers.spawn(async move {
-            let call = async |(share, pace)| {
+            let call = async |(line, (share, pace))| {
                 let mut share = extent.share(share);
-                Ok::<_, Failure>((load.call(&client, &mut share, batch, pace).await?, share))
+                Ok::<_, Failure>((load.call(line, &mut share, batch, pace).await?, share))
             };
-            (try_join_all(paces.into_iter().map(call)).await, is_single)
+            (try_join_all(lines.into_iter().zip(paces).map(call)).await, is_single)
         });
     };
     let in_flight = in_bulk.len() as u64 * depth;
-    for (first, client) in (0..).step_by(depth as usize).zip(in_bulk) {
+    for (first, lines) in (0..).step_by(depth as usize).zip(in_bulk) {
         let pace = |turn| (turn, Pace::of(load.began, turn, in_flight, rate.map(|rate| rate as f64 / batch as f64)));
-        start(client, batch, (first..first + depth).map(pace).collect(), false);
+        start(lines, batch, (first..first + depth).map(pace).collect(), false);
     }
-    for (turn, client) in (0..).zip(singles) {
-        start(client, 1, vec![(in_flight + turn, wanted.singles.pace(load.began, turn))], true);
+    for (turn, lines) in (0..).zip(singles) {
+        start(lines, 1, vec![(in_flight + turn, wanted.singles.pace(load.began, turn))], true);
     }
 
     let (bar, mut done) = (progress_bar(100, "%").with_message("measuring"), Done::default());

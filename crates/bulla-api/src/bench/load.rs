@@ -3,37 +3,15 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use bulla_client::{BatchRequest, Client, CompactAnswer, ItemAnswer, Quantity, Stage, TransferRequest};
-use bulla_ledger::{Rejection, Transfer};
-use bulla_node::{Answer, Batch, Item, Node};
-use clap::ValueEnum;
 use tokio::time::sleep_until;
 
+use super::door::Line;
 use super::sample::Sample;
 use super::work::{Fate, Share};
-use crate::cli::{Failure, chain};
-
-/// How transfers travel.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Format {
-    /// 128 bytes for each.
-    Compact,
-    /// JSON.
-    Json,
-}
-
-/// Where callers have transfers recorded.
-#[derive(Clone)]
-pub(crate) enum Door {
-    /// At servers, over HTTP.
-    Http(Format),
-    /// At a server that is part of this program.
-    Embedded(Node),
-}
+use crate::cli::Failure;
 
 /// What every caller does.
 pub(crate) struct Load {
-    pub(crate) door: Door,
     /// Transfers that no caller has taken yet.
     pub(crate) left: AtomicU64,
     pub(crate) began: Instant,
@@ -89,9 +67,9 @@ impl Load {
     ///
     /// # Errors
     /// When a transfer has another fate than it should, or no server answers.
-    pub(crate) async fn call(
+    pub(super) async fn call(
         &self,
-        client: &Client,
+        mut line: Line,
         share: &mut Share,
         batch: u64,
         mut pace: Pace,
@@ -105,10 +83,7 @@ impl Load {
             }
             let (transfers, fates) = share.request(count as usize);
             let new = fates.iter().position(|fate| *fate == Fate::Recorded).map(|place| transfers[place].record_id);
-            let height = match &self.door {
-                Door::Http(format) => submit(client, *format, &transfers, &fates).await?,
-                Door::Embedded(node) => submit_here(node, transfers, &fates).await?,
-            };
+            let height = line.submit(&transfers, &fates).await?;
             let recorded = Instant::now();
             let due = pace.answered(recorded);
             if let Some((sample, record_id)) = self.sample.as_ref().zip(new) {
@@ -128,83 +103,9 @@ impl Load {
     }
 }
 
-/// As [`submit`], within this program.
-async fn submit_here(node: &Node, transfers: Vec<Transfer>, fates: &[Fate]) -> Result<u64, Failure> {
-    let items = transfers.into_iter().map(|transfer| Item { transfer, payload: None }).collect();
-    let answers = node.submit_batch(Batch { atomic: false, items }).await;
-    let answers = answers.map_err(|error| Failure::could_not(chain(&error)))?;
-    let told = answers.iter().map(|answer| match answer {
-        Answer::Recorded { height, repeated, .. } => Ok((*height, *repeated)),
-        Answer::Rejected { rejection } => Err(rejection.name()),
-    });
-    last_height(told, fates)
-}
-
-/// Sends transfers to servers, where each must meet its fate; says in which table the last one stands.
-pub(crate) async fn submit(
-    client: &Client,
-    format: Format,
-    transfers: &[Transfer],
-    fates: &[Fate],
-) -> Result<u64, Failure> {
-    match format {
-        Format::Compact => {
-            let told = client.submit_compact(transfers, false).await?.into_iter().map(|answer| match answer {
-                CompactAnswer::Recorded { height, repeated, .. } => Ok((height, repeated)),
-                CompactAnswer::Rejected { code } => {
-                    Err(Rejection::from_code(code).map_or("for an unknown reason", |reason| reason.name()))
-                }
-            });
-            last_height(told, fates)
-        }
-        Format::Json => {
-            let transfers = transfers.iter().map(request).collect();
-            let answers = client.submit_batch(BatchRequest { atomic: false, transfers }, Stage::Recorded).await?;
-            let told = answers.results.iter().map(|answer| match answer {
-                ItemAnswer::Recorded(recorded) => Ok((recorded.height, recorded.repeated)),
-                ItemAnswer::Problem(problem) => Err(problem.detail.as_str()),
-            });
-            last_height(told, fates)
-        }
-    }
-}
-
-/// Holds fates against what was told of each transfer: its height and whether it was there before, or why it is not.
-fn last_height<'a>(told: impl Iterator<Item = Result<(u64, bool), &'a str>>, fates: &[Fate]) -> Result<u64, Failure> {
-    told.zip(fates).try_fold(0, |last, (told, fate)| match (told, fate) {
-        // A new one was there before if the client had to ask again.
-        (Ok((height, _)), Fate::Recorded) | (Ok((height, true)), Fate::Repeated) => Ok(height.max(last)),
-        (Err(_), Fate::Rejected) => Ok(last),
-        (Ok(_), Fate::Repeated) => Err(Failure::no("a transfer was recorded a second time")),
-        (Ok(_), Fate::Rejected) => Err(Failure::no("a transfer was recorded that the rules forbid")),
-        (Err(why), _) => Err(Failure::no(format!("a transfer that follows from those before it was refused: {why}"))),
-    })
-}
-
-fn request(transfer: &Transfer) -> TransferRequest {
-    TransferRequest {
-        record_id: Some(transfer.record_id.0),
-        asset: Some(transfer.asset_id.0.into()),
-        from: Some(transfer.from.0.into()),
-        to: Some(transfer.to.0.into()),
-        quantity: transfer.quantity_asset.then(|| Quantity::from_units(transfer.quantity, 0)),
-        ..TransferRequest::default()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn there_are_no_figures_when_a_transfer_meets_another_fate_than_its_own() {
-        let check = |told| {
-            [Fate::Recorded, Fate::Repeated, Fate::Rejected].map(|fate| last_height([told].into_iter(), &[fate]).ok())
-        };
-        assert_eq!(check(Ok((7, false))), [Some(7), None, None]);
-        assert_eq!(check(Ok((7, true))), [Some(7), Some(7), None]);
-        assert_eq!(check(Err("no")), [None, None, Some(0)]);
-    }
 
     #[test]
     fn a_request_is_due_at_its_time_however_late_the_answer_before_it_was() {

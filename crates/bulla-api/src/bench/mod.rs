@@ -8,12 +8,14 @@
 //! ```
 
 mod account;
+mod bare;
 mod callers;
 mod check;
 mod choice;
 mod comeback;
 mod cost;
 mod course;
+mod door;
 mod latencies;
 mod load;
 mod machine;
@@ -25,7 +27,6 @@ mod sample;
 mod sealing;
 mod work;
 
-use std::iter::repeat_n;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
@@ -40,11 +41,13 @@ pub(crate) use check::{files as check_files, sealed as check_sealed};
 pub(crate) use choice::Choice;
 pub(crate) use comeback::Comeback;
 use cost::Cost;
-pub(crate) use load::{Door, Format};
+use door::Line;
+pub(crate) use door::{Door, Format};
 use load::{Load, Pace};
 pub(crate) use machine::Limits;
 use measured::Measured;
 pub(crate) use readers::Question;
+use readers::Reader;
 pub(crate) use report::Report;
 use sample::Sample;
 use work::Fate;
@@ -73,7 +76,7 @@ pub(crate) struct Wanted {
 impl Wanted {
     fn load(&self, began: Instant) -> Load {
         let sample = (self.question == Question::Receipt).then(Sample::default);
-        Load { door: self.door.clone(), left: AtomicU64::new(self.transfers), began, ends: began + self.time, sample }
+        Load { left: AtomicU64::new(self.transfers), began, ends: began + self.time, sample }
     }
 
     /// From when one request of the load is due to when the next one is; zero without a rate.
@@ -113,10 +116,11 @@ pub(crate) async fn measure(
         [(extent.callers - singles.callers) / depth, singles.callers, readers.callers].map(clients);
     let (in_bulk, singles, readers, watcher) = (in_bulk?, singles?, readers?, client()?);
     let first_height = watcher.cluster().await?.sealed_height.map_or(0, |sealed| sealed + 1);
-    furnish(extent, &in_bulk[0]).await?;
+    furnish(extent, Arc::new(client()?)).await?;
     // Connections are made before time is taken.
-    let in_flight = in_bulk.iter().flat_map(|client| repeat_n(client, depth as usize));
-    try_join_all(in_flight.chain(&singles).chain(&readers).map(Client::live)).await?;
+    let in_bulk = try_join_all(in_bulk.into_iter().map(|client| wanted.door.lines(client, depth))).await?;
+    let singles = try_join_all(singles.into_iter().map(|client| wanted.door.lines(client, 1))).await?;
+    let readers = try_join_all(readers.into_iter().map(|client| Reader::connect(client, &wanted))).await?;
     let first_leaf = watcher.cluster().await?.recorded_size;
     let before = Account::of(servers).await;
 
@@ -143,18 +147,19 @@ pub(crate) async fn measure(
 }
 
 /// Makes everything known that moves, and everybody who holds it.
-async fn furnish(extent: Extent, client: &Client) -> Result<(), Failure> {
+async fn furnish(extent: Extent, client: Arc<Client>) -> Result<(), Failure> {
     let (mut furniture, mut height) = (extent.furniture().peekable(), 0);
     let bar = progress_bar(extent.furniture().count() as u64, "records").with_message("furnishing");
+    let mut line = Line::Client(Format::Compact, client.clone());
     // Whatever a record needs stands before it, so they go one after the other.
     while furniture.peek().is_some() {
         let chunk: Vec<_> = furniture.by_ref().take(FURNISH).collect();
-        height = load::submit(client, Format::Compact, &chunk, &[Fate::Recorded; FURNISH]).await?;
+        height = line.submit(&chunk, &[Fate::Recorded; FURNISH][..chunk.len()]).await?;
         bar.inc(chunk.len() as u64);
     }
     bar.finish_and_clear();
     // Only what is sealed has proofs, and sealing it is no part of what is measured.
-    sealing::wait(client, height).await
+    sealing::wait(&client, height).await
 }
 
 /// Records that go in one request before anything is measured.

@@ -97,9 +97,13 @@ pub(crate) struct Bench {
     /// How transfers travel
     #[arg(long, value_enum, default_value_t = Format::Compact)]
     format: Format,
+    /// Speak HTTP to the leader without the client library, which takes as much of the processors for a single request as
+    /// the leader does. Nothing is asked again. Histories, receipts and proofs are still asked for through the library
+    #[arg(long)]
+    bare: bool,
     /// Have one server in the same program as the callers, which call it without HTTP: the API for embedding. It leads,
     /// and what the servers take includes what the callers do
-    #[arg(long, conflicts_with_all = ["format", "keep"])]
+    #[arg(long, conflicts_with_all = ["format", "bare", "keep"])]
     embedded: bool,
     /// With --url, where the servers run on this machine: a directory on their disk, to measure what it can do at most
     #[arg(long, value_name = "DIRECTORY")]
@@ -193,7 +197,7 @@ impl Bench {
             "embedded": self.embedded, "choice": format!("{:?}", self.choice), "ids": format!("{:?}", self.ids),
             "assets": self.assets, "parties": self.parties, "rejections": self.rejections, "repeats": self.repeats,
             "question": format!("{:?}", self.question), "singles": self.singles,
-            "depth": self.depth, "read_rate": self.read_rate, "singles_rate": self.singles_rate,
+            "bare": self.bare, "depth": self.depth, "read_rate": self.read_rate, "singles_rate": self.singles_rate,
         })
     }
 

@@ -9,8 +9,8 @@ use crate::cli::{Exit, Failure, Printer, Servers};
 
 impl Bench {
     pub(super) async fn measure_named(&self, servers: &Servers, printer: &Printer) -> Result<Exit, Failure> {
-        if self.embedded || self.comeback || self.keep {
-            let advice = "--embedded, --comeback and --keep need servers of its own: leave them out, or --url";
+        if self.bare || self.embedded || self.comeback || self.keep {
+            let advice = "--bare, --embedded, --comeback and --keep need servers of its own: leave them out, or --url";
             return Err(Failure::could_not(advice));
         }
         let (policy, whose) = match servers.given_policy()? {
@@ -37,7 +37,7 @@ impl Bench {
         }
         let limits = self.limits.as_deref().map(limits_in).transpose()?;
 
-        let report = bench::measure(self.wanted(Door::Http(self.format)), client, &each).await?;
+        let report = bench::measure(self.wanted(Door::Client(self.format)), client, &each).await?;
         bench::check_sealed(report.leaves.clone(), &client()?).await?;
         let leaves = report.leaves.end - report.leaves.start;
         let agree = if each.len() > 1 { ", and those that were asked agree" } else { "" };

@@ -31,17 +31,22 @@ impl Bench {
         // What is sealed, all have signed: so all are there.
         let is_up = |view: &ClusterView| view.leader.is_some() && view.sealed_height.is_some();
         let view = scratch::wait(cluster, &client, "a leader", is_up).await?;
-        let (door, leader) = match &embedded {
+        let leader = match &embedded {
             Some(server) => {
                 let me = server.node().identity().node_id;
                 client.transfer_leader(me).await?;
-                (Door::Embedded(server.node().clone()), Some(me))
+                Some(me)
             }
-            None => (Door::Http(self.format), view.leader),
+            None => view.leader,
         };
         // Any other server would pass each request on, and runs would differ by who leads.
         let mut urls = cluster.urls();
         urls.rotate_left(leader.and_then(|leader| cluster.position(leader)).unwrap_or_default());
+        let door = match &embedded {
+            Some(server) => Door::Embedded(server.node().clone()),
+            None if self.bare => Door::Bare(self.format, urls[0].trim_start_matches("http://").to_owned()),
+            None => Door::Client(self.format),
+        };
         let each: Vec<Client> =
             urls.iter().map(|url| cluster.client_of(vec![url.clone()])).collect::<Result<_, _>>()?;
 

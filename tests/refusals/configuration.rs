@@ -23,7 +23,7 @@ async fn a_broken_configuration_is_answered_with_every_problem_and_its_line() {
     let words = expect![[r#"
         changed.toml is refused:
                  line 11: unknown key `record_max` in [seal]; did you mean `records_max`?
-                 line 31: `heartbeat_ms`: invalid type: string "200 ms", expected u32; write it like `heartbeat_ms = 200`
+                 line 32: `heartbeat_ms`: invalid type: string "200 ms", expected u32; write it like `heartbeat_ms = 200`
     "#]];
     check(&cluster, &SERVE, &words).await;
     check(&cluster, &["keygen", "--config", "changed.toml", "--out", "more-keys"], &words).await;
@@ -59,7 +59,7 @@ async fn peers_without_tls_that_others_can_reach_are_refused() {
     });
     check(&cluster, &SERVE, &expect![[r#"
         changed.toml is refused:
-                 line 50: insecure peers, but others can reach node-1; set insecure = false, or let every peer address be a loopback address
+                 line 51: insecure peers, but others can reach node-1; set insecure = false, or let every peer address be a loopback address
     "#]]).await;
 }
 

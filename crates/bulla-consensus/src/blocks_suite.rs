@@ -81,6 +81,7 @@ pub(crate) fn settings(node_id: NodeId, voters: NodeId) -> Settings {
         servers: (1..=voters).map(|node_id| (node_id, format!("node-{node_id}"))).collect(),
         table_records_max: 1_000,
         table_records_enough: 100,
+        table_age_ms_enough: 0,
         table_bytes_max: 1 << 20,
         table_age_ms_max: 1_000,
         batch_records_max: 1_000,

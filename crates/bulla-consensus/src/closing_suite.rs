@@ -7,7 +7,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::consensus::Consensus;
 use crate::local::LocalNetwork;
-use crate::trio::{MINUTE, enroll, settled, start_all};
+use crate::settings::Settings;
+use crate::trio::{MINUTE, enroll, settled, start_all, start_all_as};
 
 /// Records so many at once, from a number on, and waits until the table is closed; how long after their answers that is.
 async fn closes_after(node: &Consensus, first: u128, records: u64) -> Duration {
@@ -78,4 +79,46 @@ async fn no_table_closes_early_for_a_load_that_leaves_no_rest_or_goes_on() {
         sleep(age / 20).await;
     }
     assert_eq!(open_height(), height, "it goes on");
+}
+
+/// A table with enough records is old enough at half its age, and has room for more.
+fn ripens(settings: &mut Settings) {
+    (settings.table_age_ms_max, settings.table_age_ms_enough, settings.table_records_max) = (1_000, 500, 10_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn under_a_load_a_table_with_enough_records_closes_when_it_is_old_enough() {
+    let (servers, leader) = start_all_as(None, &LocalNetwork::default(), 400, ripens).await;
+    let node = &servers[leader as usize - 1].node;
+    settled(node).await;
+    let load = async {
+        for number in 2_000.. {
+            sleep(Duration::from_millis(10)).await;
+            enroll(node, number).await.unwrap();
+        }
+    };
+    let after = tokio::select! {
+        after = closes_after(node, 1_000, node.engine.settings.table_records_enough) => after,
+        () = load => unreachable!("it goes on"),
+    };
+    assert!(after.as_millis().abs_diff(500) <= 20, "{after:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_table_with_enough_records_need_not_be_old_enough_when_nothing_more_comes() {
+    let (servers, leader) = start_all_as(None, &LocalNetwork::default(), 400, ripens).await;
+    let node = &servers[leader as usize - 1].node;
+    settled(node).await;
+    let after = closes_after(node, 1_000, node.engine.settings.table_records_enough).await;
+    assert!(after.as_millis() <= 210, "{after:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeats_of_one_record_are_no_load() {
+    let (servers, leader) = start_all_as(None, &LocalNetwork::default(), 400, ripens).await;
+    let node = &servers[leader as usize - 1].node;
+    settled(node).await;
+    try_join_all((0..2 * node.engine.settings.table_records_enough).map(|_| enroll(node, 7))).await.unwrap();
+    let after = closes_after(node, 1_000, 1).await;
+    assert!(after.as_millis() > 900, "{after:?}");
 }

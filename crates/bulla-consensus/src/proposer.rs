@@ -51,8 +51,10 @@ pub(crate) struct Proposer {
     expected: ExpectedTable,
     /// What was proposed here since the last Close from here, whatever became of it.
     proposed_bytes: u64,
-    /// When requests were last proposed here, if the table that was last closed here had enough records.
-    load_seen: Option<Instant>,
+    /// When requests or a Close were last proposed here.
+    last_proposed: Instant,
+    /// Whether the table that was last closed here had enough records.
+    follows_a_load: bool,
     /// Set when something was not applied as it was counted on.
     surprised: Arc<AtomicBool>,
 }
@@ -79,8 +81,18 @@ impl Proposer {
         let in_flight = Arc::new(Semaphore::new(engine.settings.in_flight_entries_max * LONG_FOR_ONE as usize));
         let expected = ExpectedTable::of(&engine);
         let (ticket, surprised) = (Arc::new(()), Arc::default());
-        let linger = Linger::new(Duration::from_millis(engine.settings.linger_ms_max));
-        Proposer { engine, in_flight, linger, ticket, expected, proposed_bytes: 0, load_seen: None, surprised }
+        let linger = Linger::new(engine.settings.linger_max());
+        Proposer {
+            engine,
+            in_flight,
+            linger,
+            ticket,
+            expected,
+            proposed_bytes: 0,
+            last_proposed: Instant::now(),
+            follows_a_load: false,
+            surprised,
+        }
     }
 
     /// Proposes what comes through `queue`, until the node stops.
@@ -180,7 +192,7 @@ impl Proposer {
         self.expected.leaves += leaves;
         self.expected.bytes += bytes;
         self.proposed_bytes += bytes;
-        self.load_seen = self.load_seen.map(|_| Instant::now());
+        self.last_proposed = Instant::now();
         self.expected.since.get_or_insert_with(|| Since::now(now_us));
         let lay_out = if self.engine.all_read_deltas() { command::deltas } else { command::requests };
         let command = lay_out(now_us, batches());
@@ -209,9 +221,12 @@ impl Proposer {
         let now_us = self.now_us();
         let age_max = Duration::from_millis(self.engine.settings.table_age_ms_max);
         let is_wanted = self.engine.wanted_block.load(Ordering::Relaxed) == self.expected.height;
-        let is_old = self.expected.since.is_some_and(|since| since.age(now_us) >= age_max);
+        let age = self.expected.since.map(|since| since.age(now_us));
+        let is_old = age >= Some(age_max);
+        // Recording waits while a table closes, so a load that goes on is not held up too often (decision 82).
+        let is_ripe = self.has_enough() && age >= Some(Duration::from_millis(self.engine.settings.table_age_ms_enough));
         let in_vain = self.proposed_bytes.saturating_sub(self.expected.bytes);
-        let is_ready = (self.has_enough() || self.ends_a_load(age_max)) && self.is_next_to_be_sealed();
+        let is_ready = (is_ripe || self.ends_a_load(age_max)) && self.is_next_to_be_sealed();
         if is_wanted || is_old || is_ready || in_vain >= IN_VAIN_BYTES_MAX {
             self.close().await;
         }
@@ -222,10 +237,11 @@ impl Proposer {
         self.expected.leaves >= self.engine.settings.table_records_enough
     }
 
-    /// Whether the table has what was left of a load, and would grow old for nothing. That makes one short block at most for
+    /// Whether the table has the end of a load, and would grow old for nothing. That makes one short block at most for
     /// each long one (decision 73).
     fn ends_a_load(&self, age_max: Duration) -> bool {
-        self.expected.leaves > 0 && self.load_seen.is_some_and(|seen| seen.elapsed() >= age_max / PAUSES_IN_AN_AGE)
+        let is_of_a_load = self.has_enough() || (self.follows_a_load && self.expected.leaves > 0);
+        is_of_a_load && self.last_proposed.elapsed() >= age_max / PAUSES_IN_AN_AGE
     }
 
     /// Only then does a table close early. So tables are small, and soon sealed, while the servers have time; the less they
@@ -237,7 +253,7 @@ impl Proposer {
     async fn close(&mut self) {
         let now_us = self.now_us();
         let command = command::close(self.expected.height, now_us);
-        self.load_seen = self.has_enough().then(Instant::now);
+        (self.last_proposed, self.follows_a_load) = (Instant::now(), self.has_enough());
         self.expected = ExpectedTable { height: self.expected.height + 1, leaves: 0, bytes: 0, since: None };
         self.proposed_bytes = 0;
         let (ticket, surprised) = (self.ticket.clone(), self.surprised.clone());

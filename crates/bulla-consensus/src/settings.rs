@@ -19,8 +19,10 @@ pub struct Settings {
     pub servers: Vec<(NodeId, String)>,
     /// A table closes when it has this many records.
     pub table_records_max: u64,
-    /// A table with this many records closes as soon as all before it are sealed.
+    /// A table with this many records closes early, if all before it are sealed.
     pub table_records_enough: u64,
+    /// While more keeps coming it does so when its first leaf is this many milliseconds old.
+    pub table_age_ms_enough: u64,
     /// A table closes when it has this many bytes.
     pub table_bytes_max: u64,
     /// A table closes when its first leaf is this many milliseconds old.

@@ -88,6 +88,7 @@ impl NodeOptions {
             servers: self.members.iter().map(|member| (member.node_id, member.name.clone())).collect(),
             table_records_max: u64::from(self.seal.records_max),
             table_records_enough: u64::from(self.seal.records_enough),
+            table_age_ms_enough: u64::from(self.seal.age_ms_enough),
             table_bytes_max: u64::from(self.seal.bytes_max),
             table_age_ms_max: u64::from(self.seal.age_ms_max),
             batch_records_max: self.limits.batch_records_max as usize,

@@ -59,7 +59,7 @@ pub type Submitted = Arc<Mutex<Option<Result<Vec<Answer>, SubmitError>>>>;
 
 impl Server {
     /// One of so many servers, which has its keys and has not run yet. A thrifty one lingers and piggybacks, its log
-    /// grows in steps.
+    /// grows in steps, and its tables stay open under a load.
     pub fn found(identity: Identity, servers: u64, is_thrifty: bool, bug: Option<Planted>, mut chance: Chance) -> Self {
         let disk = MemoryDisk::new(Contents::default());
         identity::create(disk.path(HOME), &identity).expect("a new identity on a disk that works");
@@ -77,7 +77,9 @@ impl Server {
         );
         let (linger_ms_max, log_growth_bytes) =
             if is_thrifty { (10, store_options().log_growth_bytes) } else { (0, 0) };
-        let settings = Settings { linger_ms_max, ..settings(identity.node_id, servers, clock, workers) };
+        let table_age_ms_enough = if is_thrifty { 500 } else { 0 };
+        let settings =
+            Settings { linger_ms_max, table_age_ms_enough, ..settings(identity.node_id, servers, clock, workers) };
         let lie = bug.and_then(|bug| bug.disk);
         Self {
             identity,

@@ -12,6 +12,7 @@ pub fn settings(node_id: NodeId, servers: u64, clock: Clock, workers: Workers) -
         servers: (1..=servers).map(|node_id| (node_id, format!("node-{node_id}"))).collect(),
         table_records_max: 40,
         table_records_enough: 30,
+        table_age_ms_enough: 0,
         table_bytes_max: 1 << 20,
         table_age_ms_max: 1_000,
         batch_records_max: 100,

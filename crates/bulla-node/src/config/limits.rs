@@ -24,12 +24,13 @@ fn bounds(file: &ClusterFile, findings: &mut Findings) {
     let ClusterFile { seal, limits, raft, storage, scrub, .. } = file;
     let records = u64::from(SealSection::RECORDS_MAX);
     let batch = u64::from(LimitsSection::BATCH_RECORDS_MAX);
-    let bounds: [(&str, u64, u64, u64); 32] = [
+    let bounds: [(&str, u64, u64, u64); 33] = [
         // setting                      value                              from                   to
         ("seal.records_max",            seal.records_max.into(),           1,                     records),
         ("seal.bytes_max",              seal.bytes_max.into(),             LARGEST_REQUEST_BYTES, GIB),
         ("seal.age_ms_max",             seal.age_ms_max.into(),            1,                     DAY_MS),
         ("seal.records_enough",         seal.records_enough.into(),        1,                     records),
+        ("seal.age_ms_enough",          seal.age_ms_enough.into(),         0,                     DAY_MS),
         ("limits.batch_records_max",    limits.batch_records_max.into(),   1,                     batch),
         ("limits.batch_bytes_max",      limits.batch_bytes_max.into(),     LARGEST_REQUEST_BYTES, 16 * MIB),
         ("limits.body_bytes_max",       limits.body_bytes_max.into(),      LARGEST_REQUEST_BYTES, GIB),

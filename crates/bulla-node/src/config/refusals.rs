@@ -35,8 +35,8 @@ fn a_mistyped_name_is_answered_with_the_nearest_one() {
               line 4: this [[node]] has no `http`; add one, like `http = "127.0.0.1:7601"`
               line 7: unknown key `htpp` in [[node]]; did you mean `http`?
               line 26: unknown key `record_max` in [seal]; did you mean `records_max`?
-              line 46: unknown key `colour` in [raft]; [raft] has append_bytes_max, append_entries_max, election_ms_max, election_ms_min, entry_bytes_max, heartbeat_ms, in_flight_entries_max, lag_entries_max, linger_ms_max, snapshot_ms_max
-              line 57: unknown section `store`; did you mean `storage`?
+              line 47: unknown key `colour` in [raft]; [raft] has append_bytes_max, append_entries_max, election_ms_max, election_ms_min, entry_bytes_max, heartbeat_ms, in_flight_entries_max, lag_entries_max, linger_ms_max, snapshot_ms_max
+              line 58: unknown section `store`; did you mean `storage`?
         "#]],
     );
 }
@@ -55,9 +55,9 @@ fn a_value_of_the_wrong_kind_is_answered_with_an_example() {
             cluster.toml is refused:
               line 27: `bytes_max`: invalid value: integer `-1`, expected u32; write it like `bytes_max = 33554432`
               line 28: `age_ms_max`: invalid type: string "1s", expected u32; write it like `age_ms_max = 1000`
-              line 30: `require`: unknown variant `majority`, expected `all-voters`; write it like `require = "all-voters"`
-              line 38: `connections_max`: invalid value: integer `99999999999`, expected u32; write it like `connections_max = 4096`
-              line 65: `insecure`: invalid type: string "yes", expected a boolean; write it like `insecure = false`
+              line 31: `require`: unknown variant `majority`, expected `all-voters`; write it like `require = "all-voters"`
+              line 39: `connections_max`: invalid value: integer `99999999999`, expected u32; write it like `connections_max = 4096`
+              line 66: `insecure`: invalid type: string "yes", expected a boolean; write it like `insecure = false`
         "#]],
     );
     check(
@@ -96,7 +96,7 @@ fn text_that_is_not_toml_is_refused_by_line() {
         &expect![[r#"
             cluster.toml is refused:
               line 5: not TOML: key with no value, expected `=`; write settings as `name = value` under a `[section]`
-              line 45: not TOML: unclosed table, expected `]`; write settings as `name = value` under a `[section]`
+              line 46: not TOML: unclosed table, expected `]`; write settings as `name = value` under a `[section]`
         "#]],
     );
 }
@@ -150,7 +150,7 @@ fn a_server_must_have_an_id_a_name_a_directory_and_addresses() {
               line 14: http = "localhost" has no port between 1 and 65535 at its end; write a host and a port, such as 10.0.0.1:7601 or ledger-1.example.org:7601
               line 22: peer = "10.0.0.300:7703" does not begin with an IP address or a host name; write a host and a port, such as 10.0.0.1:7601 or ledger-1.example.org:7601
               line 23: node 3 has no data directory; name the directory that it keeps everything in
-              line 65: insecure peers, but others can reach node-1; set insecure = false, or let every peer address be a loopback address
+              line 66: insecure peers, but others can reach node-1; set insecure = false, or let every peer address be a loopback address
         "#]],
     );
 }
@@ -172,7 +172,7 @@ fn peers_without_tls_must_stay_on_this_machine() {
         &[("127.0.0.1:7702", "10.0.0.2:7702"), ("127.0.0.1:7703", "[::1]:7703")],
         &expect![[r#"
             cluster.toml is refused:
-              line 65: insecure peers, but others can reach node-2; set insecure = false, or let every peer address be a loopback address
+              line 66: insecure peers, but others can reach node-2; set insecure = false, or let every peer address be a loopback address
         "#]],
     );
 }
@@ -200,22 +200,22 @@ fn witnesses_must_be_written_right_and_told_apart() {
         &text,
         &expect![[r#"
             cluster.toml is refused:
-              line 78: this witness has the same url as the one on line 75; name each witness once; one that counts twice is no second one
-              line 79: this witness has the same name as the one on line 76; name each witness once; one that counts twice is no second one
-              line 82: this witness has the same key as the one on line 76; name each witness once; one that counts twice is no second one
-              line 84: url = "ftp://w.example" is no URL of a witness; write http://host:port or https://host:port, perhaps with a path after it; what is sent is public and what is answered is signed, so either will do
-              line 87: url = "http://w.example:7901?x" is no URL of a witness; write http://host:port or https://host:port, perhaps with a path after it; what is sent is public and what is answered is signed, so either will do
-              line 88: vkey = "w4+3f8e23d3+AQQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE" is not the key of a witness: it is the key of a log; a witness's is of signature type 04; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
-              line 91: vkey = "w5" is not the key of a witness: a verifier key is written <name>+<8 hexadecimal digits>+<base64>; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
-              line 94: this witness has the name of the node "node-2"; let somebody else run it, under another name: servers cannot witness themselves
-              line 97: vkey = "ml-dsa-44+00000000+BgAA" is not the key of a witness: it is of signature type 06, and only Ed25519 keys are used here: 01 for logs, 04 for witnesses; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
+              line 79: this witness has the same url as the one on line 76; name each witness once; one that counts twice is no second one
+              line 80: this witness has the same name as the one on line 77; name each witness once; one that counts twice is no second one
+              line 83: this witness has the same key as the one on line 77; name each witness once; one that counts twice is no second one
+              line 85: url = "ftp://w.example" is no URL of a witness; write http://host:port or https://host:port, perhaps with a path after it; what is sent is public and what is answered is signed, so either will do
+              line 88: url = "http://w.example:7901?x" is no URL of a witness; write http://host:port or https://host:port, perhaps with a path after it; what is sent is public and what is answered is signed, so either will do
+              line 89: vkey = "w4+3f8e23d3+AQQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE" is not the key of a witness: it is the key of a log; a witness's is of signature type 04; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
+              line 92: vkey = "w5" is not the key of a witness: a verifier key is written <name>+<8 hexadecimal digits>+<base64>; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
+              line 95: this witness has the name of the node "node-2"; let somebody else run it, under another name: servers cannot witness themselves
+              line 98: vkey = "ml-dsa-44+00000000+BgAA" is not the key of a witness: it is of signature type 06, and only Ed25519 keys are used here: 01 for logs, 04 for witnesses; copy the whole line that `bulla witness keygen` printed, or that the witness's operator publishes
         "#]],
     );
     check_text(
         &format!("{}\n[[witness]]\nurl = 'http://a'\n", good().to_toml()),
         &expect![[r#"
             cluster.toml is refused:
-              line 74: this [[witness]] has no `vkey`; add one, like `vkey = "witness.example.org+e0272042+BAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"`
+              line 75: this [[witness]] has no `vkey`; add one, like `vkey = "witness.example.org+e0272042+BAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"`
         "#]],
     );
 }
@@ -230,14 +230,14 @@ fn a_witness_is_asked_neither_without_a_pause_nor_hardly_ever() {
         &with(0),
         &expect![[r#"
             cluster.toml is refused:
-              line 77: every_s is 0; choose 1 to 600
+              line 78: every_s is 0; choose 1 to 600
         "#]],
     );
     check_text(
         &with(601),
         &expect![[r#"
             cluster.toml is refused:
-              line 77: every_s is 601; choose 1 to 600
+              line 78: every_s is 601; choose 1 to 600
         "#]],
     );
 }
@@ -248,14 +248,14 @@ fn servers_that_others_can_reach_must_ask_who_calls() {
         &[("http = \"127.0.0.1:7602\"", "http = '10.0.0.2:7602'"), ("http = \"127.0.0.1:7603\"", "http = '[::]:7603'")],
         &expect![[r#"
             cluster.toml is refused:
-              line 71: others can reach node-2, node-3, and nobody is asked who they are; write `tokens = "tokens.toml"` under [access] and make a token with `bulla token create`; or, where something else keeps strangers out, write `insecure = true` there
+              line 72: others can reach node-2, node-3, and nobody is asked who they are; write `tokens = "tokens.toml"` under [access] and make a token with `bulla token create`; or, where something else keeps strangers out, write `insecure = true` there
         "#]],
     );
     check(
         &[("[access]\n", "[access]\ncertificate = 'server.crt'\n")],
         &expect![[r#"
             cluster.toml is refused:
-              line 72: a certificate and its key are named together; name both, or neither to use those that `bulla keygen` makes
+              line 73: a certificate and its key are named together; name both, or neither to use those that `bulla keygen` makes
         "#]],
     );
 }
@@ -267,25 +267,25 @@ fn timestamps_must_have_an_authority_that_can_be_asked() {
         &with("url = 'ftp://t.example'\ncertificate = ''\nevery_s = 0"),
         &expect![[r#"
             cluster.toml is refused:
-              line 75: url = "ftp://t.example" is no URL of a timestamping authority; write http://host or https://host, perhaps with a port and a path; what is sent is a hash and what is answered is signed, so either will do
-              line 76: certificate is empty; name the file with the certificate of the authority, or leave the setting out
-              line 77: timestamp.every_s is 0; choose 1 to 2678400
+              line 76: url = "ftp://t.example" is no URL of a timestamping authority; write http://host or https://host, perhaps with a port and a path; what is sent is a hash and what is answered is signed, so either will do
+              line 77: certificate is empty; name the file with the certificate of the authority, or leave the setting out
+              line 78: timestamp.every_s is 0; choose 1 to 2678400
         "#]],
     );
     check_text(
         &with("every_s = 2678401"),
         &expect![[r#"
             cluster.toml is refused:
-              line 74: url = "" is no URL of a timestamping authority; write http://host or https://host, perhaps with a port and a path; what is sent is a hash and what is answered is signed, so either will do
-              line 75: timestamp.every_s is 2678401; choose 1 to 2678400
+              line 75: url = "" is no URL of a timestamping authority; write http://host or https://host, perhaps with a port and a path; what is sent is a hash and what is answered is signed, so either will do
+              line 76: timestamp.every_s is 2678401; choose 1 to 2678400
         "#]],
     );
     check_text(
         &with("url = 3\nevry_s = 60"),
         &expect![[r#"
             cluster.toml is refused:
-              line 75: `url`: invalid type: integer `3`, expected a string; write it like `url = "http://timestamp.example.org"`
-              line 76: unknown key `evry_s` in [timestamp]; did you mean `every_s`?
+              line 76: `url`: invalid type: integer `3`, expected a string; write it like `url = "http://timestamp.example.org"`
+              line 77: unknown key `evry_s` in [timestamp]; did you mean `every_s`?
         "#]],
     );
 }
@@ -301,9 +301,9 @@ fn numbers_must_be_within_their_bounds() {
         &expect![[r#"
             cluster.toml is refused:
               line 26: seal.records_max is 0; choose 1 to 1048575
-              line 33: limits.batch_records_max is 8191; choose 1 to 8190
-              line 33: limits.batch_records_max is 8191, seal.records_max only 0; a batch is recorded in one table; lower the one or raise the other
-              line 46: raft.heartbeat_ms is 0; choose 1 to 3600000
+              line 34: limits.batch_records_max is 8191; choose 1 to 8190
+              line 34: limits.batch_records_max is 8191, seal.records_max only 0; a batch is recorded in one table; lower the one or raise the other
+              line 47: raft.heartbeat_ms is 0; choose 1 to 3600000
         "#]],
     );
     check(
@@ -321,14 +321,14 @@ fn elections_must_leave_room_for_heartbeats_and_for_each_other() {
         &[("election_ms_min = 1000", "election_ms_min = 1999")],
         &expect![[r#"
             cluster.toml is refused:
-              line 47: election_ms_min is 1999, election_ms_max 2000; leave room between the two, best double: servers that wait equally long stand for election at once and nobody wins
+              line 48: election_ms_min is 1999, election_ms_max 2000; leave room between the two, best double: servers that wait equally long stand for election at once and nobody wins
         "#]],
     );
     check(
         &[("heartbeat_ms = 200", "heartbeat_ms = 334")],
         &expect![[r#"
             cluster.toml is refused:
-              line 46: heartbeat_ms is 334, election_ms_min only 1000; let three heartbeats fit into election_ms_min, or one lost packet unseats the leader
+              line 47: heartbeat_ms is 334, election_ms_min only 1000; let three heartbeats fit into election_ms_min, or one lost packet unseats the leader
         "#]],
     );
 }
@@ -345,9 +345,9 @@ fn a_batch_must_fit_into_a_body_an_entry_and_a_table() {
         &expect![[r#"
             cluster.toml is refused:
               line 27: seal.bytes_max is 1000000, but the records of the largest batch take 2393120 bytes; a batch is recorded in one table; raise it, or lower the limits of a batch
-              line 33: limits.batch_records_max is 8190, seal.records_max only 255; a batch is recorded in one table; lower the one or raise the other
-              line 34: limits.batch_bytes_max is 2000000, raft.entry_bytes_max only 1048320; a batch travels in one Raft entry; lower the one or raise the other
-              line 34: limits.batch_bytes_max is 2000000, limits.body_bytes_max only 1000000; a batch arrives in one request body; lower the one or raise the other
+              line 34: limits.batch_records_max is 8190, seal.records_max only 255; a batch is recorded in one table; lower the one or raise the other
+              line 35: limits.batch_bytes_max is 2000000, raft.entry_bytes_max only 1048320; a batch travels in one Raft entry; lower the one or raise the other
+              line 35: limits.batch_bytes_max is 2000000, limits.body_bytes_max only 1000000; a batch arrives in one request body; lower the one or raise the other
         "#]],
     );
 }
@@ -361,8 +361,8 @@ fn an_entry_must_fit_into_the_queue_a_message_and_the_cache() {
         ],
         &expect![[r#"
             cluster.toml is refused:
-              line 49: raft.entry_bytes_max is 1048320, raft.append_bytes_max only 1000000; an entry travels in one message; lower the one or raise the other
-              line 49: raft.entry_bytes_max is 1048320, limits.queue_bytes_max only 1000000; an entry is gathered from what waits; lower the one or raise the other
+              line 50: raft.entry_bytes_max is 1048320, raft.append_bytes_max only 1000000; an entry travels in one message; lower the one or raise the other
+              line 50: raft.entry_bytes_max is 1048320, limits.queue_bytes_max only 1000000; an entry is gathered from what waits; lower the one or raise the other
         "#]],
     );
     check(
@@ -373,7 +373,7 @@ fn an_entry_must_fit_into_the_queue_a_message_and_the_cache() {
         &expect![[r#"
             cluster.toml is refused:
               line 27: seal.bytes_max is 33554432, storage.disk_reserve_bytes only 1048576; what is recorded must still find room as a block; lower the one or raise the other
-              line 53: raft.append_bytes_max is 4194304, storage.log_cache_bytes only 1048576; a message is sent from the cache; lower the one or raise the other
+              line 54: raft.append_bytes_max is 4194304, storage.log_cache_bytes only 1048576; a message is sent from the cache; lower the one or raise the other
         "#]],
     );
 }

@@ -28,8 +28,10 @@ pub struct SealSection {
     pub bytes_max: u32,
     /// Milliseconds since the first record came into the table. An empty table does not close by age.
     pub age_ms_max: u32,
-    /// Records with which a table closes as soon as all before it are sealed, 1 to [`SealSection::RECORDS_MAX`].
+    /// Records with which a table closes early, if all before it are sealed, 1 to [`SealSection::RECORDS_MAX`].
     pub records_enough: u32,
+    /// Milliseconds for which such a table stays open while more keeps coming, counted as its age is.
+    pub age_ms_enough: u32,
     /// Who must attest before a block is sealed.
     pub require: Require,
 }
@@ -168,6 +170,7 @@ impl Default for SealSection {
             bytes_max: 33_554_432,
             age_ms_max: 1_000,
             records_enough: 16_384,
+            age_ms_enough: 500,
             require: Require::AllVoters,
         }
     }

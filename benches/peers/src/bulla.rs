@@ -9,7 +9,7 @@ use crate::failure::{Failure, because};
 use crate::figures::Figures;
 use crate::process;
 
-/// Runs `bulla bench` with these arguments for so many seconds.
+/// Runs `bulla bench` with these arguments for so many seconds. Where there are readers, the figures are theirs.
 ///
 /// # Errors
 /// When it tells no figures: then not everything was where it must be.
@@ -25,20 +25,41 @@ fn figures(told: &str) -> Result<Figures, Failure> {
         return Err(Failure("temporary files are in memory here; set TMPDIR to a directory on a disk".to_owned()));
     }
     let measured = &told["measured"];
-    let per_s = measured["sealed_per_s"].as_f64();
-    let per_s = per_s.ok_or_else(|| Failure(format!("`bulla bench --json` does not tell what was sealed: {told}")))?;
-    Ok(Figures { per_s, p99_ms: measured["recorded_ms"]["p99"].as_f64() })
+    let untold = |what| Failure(format!("`bulla bench --json` does not tell {what}: {told}"));
+    if let Some(per_s) = measured["read_per_s"].as_f64() {
+        return Ok(Figures { per_s, p99_ms: measured["read_ms"]["p99"].as_f64(), busy_per_s: None });
+    }
+    let per_s = measured["sealed_per_s"].as_f64().ok_or_else(|| untold("what was sealed"))?;
+    let busy_per_s = Some(busy_per_s(&told).ok_or_else(|| untold("what a transfer took of the processors"))?);
+    Ok(Figures { per_s, p99_ms: measured["recorded_ms"]["p99"].as_f64(), busy_per_s })
+}
+
+fn busy_per_s(told: &Value) -> Option<f64> {
+    let servers_us = told["servers"].as_f64()? * told["each_server"]["cpu_us_per_transfer"].as_f64()?;
+    // Those of an embedded server are part of it.
+    let callers_us = told["processes"]["callers_us_per_transfer"].as_f64().unwrap_or(0.0);
+    Some(told["machine"]["cores"].as_f64()? * 1e6 / (servers_us + callers_us))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const TOLD: &str = r#"{
+        "measured": {"recorded_per_s": 9000, "sealed_per_s": 8000, "recorded_ms": {"p50": 1.5, "p99": 7.5}, "read_per_s": null},
+        "servers": 3, "each_server": {"cpu_us_per_transfer": 50}, "processes": {"callers_us_per_transfer": 10},
+        "machine": {"cores": 2, "durable": true}
+    }"#;
+
     #[test]
     fn what_counts_is_what_was_sealed() {
-        let told = r#"{"measured":{"recorded_per_s":9000,"sealed_per_s":8000,"recorded_ms":{"p50":1.5,"p99":7.5}}}"#;
-        assert_eq!(figures(told), Ok(Figures { per_s: 8_000.0, p99_ms: Some(7.5) }));
+        assert_eq!(figures(TOLD), Ok(Figures { per_s: 8_000.0, p99_ms: Some(7.5), busy_per_s: Some(12_500.0) }));
         assert!(figures(r#"{"measured":{}}"#).is_err());
-        assert!(figures(r#"{"measured":{"sealed_per_s":8000},"machine":{"durable":false}}"#).is_err());
+        assert!(figures(&TOLD.replace("true", "false")).is_err());
+    }
+
+    #[test]
+    fn of_a_run_with_readers_their_answers_count() {
+        assert_eq!(figures(&TOLD.replace("null", "30000")).unwrap().per_s, 30_000.0);
     }
 }

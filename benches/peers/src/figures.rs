@@ -10,6 +10,8 @@ pub struct Figures {
     /// What 99 of 100 requests took at most until they were answered, in milliseconds; for bulla, until they were recorded.
     /// `None` where the peer does not tell.
     pub p99_ms: Option<f64>,
+    /// Transfers a second that all cores have time for, by what each took its servers and callers. Only bulla tells.
+    pub busy_per_s: Option<f64>,
 }
 
 impl fmt::Display for Figures {

@@ -4,6 +4,7 @@
 //!  rows: a work, a peer, a target ──▶ turns: the peer, bulla, the next peer ... and again ──▶ ratios ──▶ met or missed
 //! ```
 
+mod bounds;
 mod bulla;
 mod calm;
 mod etcd;
@@ -53,6 +54,9 @@ struct Arguments {
     /// Hold it against this peer only
     #[arg(long, value_name = "NAME")]
     only: Option<Program>,
+    /// Also measure what bounds the hardest promises on this machine, and imitate other designs
+    #[arg(long)]
+    bounds: bool,
     /// How often each does its work
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     repeat: u32,
@@ -89,7 +93,11 @@ impl Arguments {
         programs.path(Program::Bulla)?;
         let record = if self.keep { Some(Record::of_this_commit(&programs).await?) } else { None };
         let wanted = |row: &&Row| self.only.is_none_or(|only| row.peer.program() == only);
-        let rows: Vec<Row> = ROWS.iter().filter(wanted).copied().collect();
+        let promises = ROWS.iter().filter(wanted).copied();
+        let rows: Vec<Row> = match self.bounds {
+            true => promises.flat_map(bounds::behind).collect(),
+            false => promises.collect(),
+        };
 
         let there = |row: &&Row| programs.path(row.peer.program()).is_ok();
         let measured: Vec<Row> = rows.iter().filter(there).copied().collect();

@@ -50,7 +50,7 @@ impl Puts {
         let per_s = waited.len() as f64 * self.batch as f64 / began.elapsed().as_secs_f64();
         waited.sort_unstable();
         let p99_ms = waited.get(waited.len() * 99 / 100).map(|p99| p99.as_secs_f64() * 1_000.0);
-        Ok((Figures { per_s, p99_ms }, waited.len() as u64))
+        Ok((Figures { per_s, p99_ms, busy_per_s: None }, waited.len() as u64))
     }
 
     /// One client; how long each of its requests took.

@@ -5,8 +5,8 @@ use crate::puts::Puts;
 use crate::work::Work;
 use crate::{postgresql, tigerbeetle};
 
-/// One promise.
-#[derive(Debug, Clone, Copy)]
+/// One promise, or a bound of one.
+#[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Row {
     /// What is done, for people.
     pub name: &'static str,
@@ -24,6 +24,8 @@ pub enum Compared {
     Rate,
     /// What 99 of 100 requests took at most until they were answered: less is better.
     P99,
+    /// Transfers a second that bulla would make if no core were ever idle, against those that the peer made.
+    BusyRate,
 }
 
 impl Compared {
@@ -34,6 +36,7 @@ impl Compared {
     pub fn of(self, figures: &Figures) -> f64 {
         match self {
             Compared::Rate => figures.per_s,
+            Compared::BusyRate => figures.busy_per_s.unwrap_or(figures.per_s),
             Compared::P99 => figures.p99_ms.expect("both tell how long requests took"),
         }
     }
@@ -41,7 +44,7 @@ impl Compared {
     /// How many times as good the first is.
     pub fn ratio(self, bulla: f64, peer: f64) -> f64 {
         match self {
-            Compared::Rate => bulla / peer,
+            Compared::Rate | Compared::BusyRate => bulla / peer,
             Compared::P99 => peer / bulla,
         }
     }
@@ -49,14 +52,14 @@ impl Compared {
     /// For people.
     pub fn words(self, figure: f64) -> String {
         match self {
-            Compared::Rate => format!("{}/s", thousands(figure)),
+            Compared::Rate | Compared::BusyRate => format!("{}/s", thousands(figure)),
             Compared::P99 => format!("{figure:.1} ms"),
         }
     }
 }
 
 /// Where no more was asked for, bulla is to be ahead.
-pub const ROWS: [Row; 14] = [
+pub const ROWS: [Row; 16] = [
     Row {
         name: "batches of 8,190 in binary, units between 10^4 parties",
         bulla: Work::Bulla("--batch 8190 --goods quantity"),
@@ -85,40 +88,22 @@ pub const ROWS: [Row; 14] = [
         compared: Compared::Rate,
         target: 1.5,
     },
+    SINGLES_AGAINST_PUTS,
+    Row { name: "the same: 99 of 100 take at most", compared: Compared::P99, target: 1.0, ..SINGLES_AGAINST_PUTS },
+    EMBEDDED_AGAINST_PUTS,
+    BATCHES_AGAINST_ROWS,
+    SINGLES_AGAINST_ROWS,
     Row {
-        name: "single requests in JSON, 64 callers",
-        bulla: SINGLES,
-        peer: Work::Etcd(Puts { clients: 64, batch: 1 }),
-        compared: Compared::Rate,
-        target: 3.0,
-    },
-    Row {
-        name: "the same: 99 of 100 take at most",
-        bulla: SINGLES,
-        peer: Work::Etcd(Puts { clients: 64, batch: 1 }),
-        compared: Compared::P99,
+        name: "single requests in JSON, 64 callers, through the client library",
+        bulla: Work::Bulla("--batch 1 --callers 64 --format json"),
         target: 1.0,
+        ..SINGLES_AGAINST_PUTS
     },
     Row {
-        name: "single requests to an embedded server, 256 callers",
-        bulla: Work::Bulla("--batch 1 --callers 256 --embedded"),
-        peer: Work::Etcd(Puts { clients: 256, batch: 1 }),
-        compared: Compared::Rate,
-        target: 10.0,
-    },
-    Row {
-        name: "batches of 1,000 in binary, three servers against one",
-        bulla: BATCHES,
-        peer: Work::PostgreSql(postgresql::Work { clients: 2, batch: 1_000, standby: false }),
-        compared: Compared::Rate,
-        target: 5.0,
-    },
-    Row {
-        name: "single requests in binary, 32 callers, three servers against one",
-        bulla: FEWER_SINGLES,
-        peer: Work::PostgreSql(postgresql::Work { clients: 32, batch: 1, standby: false }),
-        compared: Compared::Rate,
-        target: 10.0,
+        name: "single requests in binary, 32 callers, through the client library",
+        bulla: Work::Bulla("--batch 1 --callers 32"),
+        target: 1.0,
+        ..SINGLES_AGAINST_ROWS
     },
     Row {
         name: "batches of 1,000 in binary, three servers against two",
@@ -128,7 +113,7 @@ pub const ROWS: [Row; 14] = [
         target: 1.0,
     },
     Row {
-        name: "single requests in binary, 32 callers, three servers against two",
+        name: "single requests in binary, 32 bare connections, three servers against two",
         bulla: FEWER_SINGLES,
         peer: Work::PostgreSql(postgresql::Work { clients: 32, batch: 1, standby: true }),
         compared: Compared::Rate,
@@ -149,7 +134,7 @@ pub const ROWS: [Row; 14] = [
         target: 1.0,
     },
     Row {
-        name: "single requests in binary, 32 callers against its 30",
+        name: "single requests in binary, 32 bare connections against its 30",
         bulla: FEWER_SINGLES,
         peer: Work::Immudb(Puts { clients: IMMUDB_CLIENTS, batch: 1 }),
         compared: Compared::Rate,
@@ -157,9 +142,40 @@ pub const ROWS: [Row; 14] = [
     },
 ];
 
+pub const SINGLES_AGAINST_PUTS: Row = Row {
+    name: "single requests in JSON, 64 bare connections",
+    bulla: Work::Bulla("--batch 1 --callers 64 --format json --bare"),
+    peer: Work::Etcd(Puts { clients: 64, batch: 1 }),
+    compared: Compared::Rate,
+    target: 3.0,
+};
+
+pub const EMBEDDED_AGAINST_PUTS: Row = Row {
+    name: "single requests to an embedded server, 256 callers",
+    bulla: Work::Bulla("--batch 1 --callers 256 --embedded"),
+    peer: Work::Etcd(Puts { clients: 256, batch: 1 }),
+    compared: Compared::Rate,
+    target: 10.0,
+};
+
+pub const BATCHES_AGAINST_ROWS: Row = Row {
+    name: "batches of 1,000 in binary, three servers against one",
+    bulla: BATCHES,
+    peer: Work::PostgreSql(postgresql::Work { clients: 2, batch: 1_000, standby: false }),
+    compared: Compared::Rate,
+    target: 5.0,
+};
+
+pub const SINGLES_AGAINST_ROWS: Row = Row {
+    name: "single requests in binary, 32 bare connections, three servers against one",
+    bulla: FEWER_SINGLES,
+    peer: Work::PostgreSql(postgresql::Work { clients: 32, batch: 1, standby: false }),
+    compared: Compared::Rate,
+    target: 10.0,
+};
+
 const BATCHES: Work = Work::Bulla("--batch 1000");
-const FEWER_SINGLES: Work = Work::Bulla("--batch 1 --callers 32");
-const SINGLES: Work = Work::Bulla("--batch 1 --callers 64 --format json");
+const FEWER_SINGLES: Work = Work::Bulla("--batch 1 --callers 32 --bare");
 
 /// The most that a request of TigerBeetle's takes.
 const LARGE_BATCHES: Work =

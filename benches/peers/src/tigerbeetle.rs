@@ -65,7 +65,7 @@ fn figures(told: &str) -> Result<Figures, Failure> {
             .find_map(named)
             .ok_or_else(|| Failure(format!("tigerbeetle's benchmark tells no {wanted}:\n{told}")))
     };
-    Ok(Figures { per_s: number("load accepted")?, p99_ms: Some(number("batch latency p99")?) })
+    Ok(Figures { per_s: number("load accepted")?, p99_ms: Some(number("batch latency p99")?), busy_per_s: None })
 }
 
 const PORTS: usize = 3;
@@ -78,7 +78,7 @@ mod tests {
     fn its_benchmark_tells_what_was_accepted_and_how_long_batches_took() {
         let told = "123 batches in 4.56 s\ntransfer batch size = 8189 txs\ntransfer batch delay = 0ns\nload accepted = 220113 tx/s\n\
                     batch latency p1   = 12 ms\nbatch latency p50  = 30 ms\nbatch latency p99  = 71 ms\nbatch latency p100 = 90 ms\n";
-        assert_eq!(figures(told), Ok(Figures { per_s: 220_113.0, p99_ms: Some(71.0) }));
+        assert_eq!(figures(told), Ok(Figures { per_s: 220_113.0, p99_ms: Some(71.0), busy_per_s: None }));
         assert!(figures("batch latency p99  = 71 ms").unwrap_err().0.contains("no load accepted"));
     }
 }

@@ -1,5 +1,6 @@
 //! Whether a promise is kept.
 
+use crate::bounds;
 use crate::failure::Failure;
 use crate::figures::{Ratio, median};
 use crate::rows::Row;
@@ -37,8 +38,12 @@ impl Verdict {
     /// In one word.
     pub fn word(&self, row: &Row) -> &'static str {
         match self {
-            Verdict::Measured { ratio, .. } if ratio.median >= row.target => "met",
-            Verdict::Measured { .. } => "missed",
+            Verdict::Measured { ratio, .. } => match (bounds::have(row), ratio.median >= row.target) {
+                (false, true) => "met",
+                (false, false) => "missed",
+                (true, true) => "above",
+                (true, false) => "below",
+            },
             Verdict::Skipped(_) => "skipped",
             Verdict::Failed(_) => "failed",
         }

@@ -77,7 +77,7 @@ async fn measure(home: &Home<'_>, work: Work, seconds: u64) -> Result<Figures, F
     let (rows, links) = (told.transactions * u64::from(work.batch), told.transactions);
     let found = home.sql(include_str!("verify.sql")).await?;
     match found.trim() == format!("{rows}|{links}") {
-        true => Ok(Figures { per_s: told.per_s * f64::from(work.batch), p99_ms: None }),
+        true => Ok(Figures { per_s: told.per_s * f64::from(work.batch), p99_ms: None, busy_per_s: None }),
         false => Err(Failure(format!("after {rows} rows in {links} links, those that are there and hold are {found}"))),
     }
 }

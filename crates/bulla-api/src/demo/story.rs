@@ -128,6 +128,7 @@ async fn seal(cluster: &mut Cluster, telling: &Telling) -> Result<u64, Failure> 
     let sealed = signers(&client, height).await?;
     let names: Vec<&str> = sealed.nodes.iter().map(|signer| signer.name.as_str()).collect();
     check(names.len() == cluster.len(), "a block is sealed without the signature of every server")?;
+    telling.say("   Each record is a leaf. They gather in a record table, and a header makes that a block.");
     telling.say(&format!("   The records are sealed in blocks 0 to {height}. Block {height} is record table"));
     telling.say(&format!(
         "   {} with {}, signed by {}.",

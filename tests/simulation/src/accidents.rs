@@ -116,12 +116,18 @@ impl World {
                 // Somebody copies the directory of a server that stands still, or its whole disk, and puts it back some other time.
                 match self.copies.remove(&place) {
                     Some(mut copy) => {
-                        match self.tick.is_multiple_of(2) && self.is_well_known(place) {
+                        let is_image = self.tick.is_multiple_of(2) && self.is_well_known(place);
+                        match is_image {
                             true => *self.report.faults.entry("OldImage".to_owned()).or_default() += 1,
                             false => copy = copy.copied(),
                         }
+                        let newest = self.servers[place].start_of(node_id);
                         self.servers[place].disk = MemoryDisk::new(copy);
-                        self.forgets_beside(place, other);
+                        // One that was not let in since its image was made has promised nothing since: there is nothing to notice.
+                        if !is_image || self.servers[place].start_of(node_id) != newest {
+                            self.forgets(place);
+                        }
+                        self.may_fail_too(other);
                     }
                     None => drop(self.copies.insert(place, self.servers[place].disk.contents())),
                 }
@@ -138,7 +144,8 @@ impl World {
                 if self.chance.below(3) > 0 {
                     self.servers[place].take_place();
                 }
-                self.forgets_beside(place, other);
+                self.forgets(place);
+                self.may_fail_too(other);
                 self.starts_later(place);
             }
         }
@@ -160,8 +167,7 @@ impl World {
     }
 
     /// What one server has forgotten is the more dangerous the fewer others remember it.
-    fn forgets_beside(&mut self, place: usize, other: usize) {
-        self.forgets(place);
+    fn may_fail_too(&mut self, other: usize) {
         if self.chance.below(2) == 0 {
             self.servers[other].cut_power(&mut self.chance);
             self.starts_later(other);

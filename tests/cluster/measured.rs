@@ -147,3 +147,18 @@ async fn bare_connections_carry_both_formats_and_reads_and_every_transfer_meets_
         assert!(told["measured"]["read_per_s"].as_f64() > Some(0.0), "{told:#}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gathered_transfers_meet_their_fates_in_both_formats_and_batches_are_not_gathered() {
+    let here = ProcessCluster::prepare(PROGRAM, 1).await;
+    let arguments = "--json bench --gathered --nodes 1 --transfers 2000 --callers 16 --rejections 10 --repeats 10 \
+                     --assets 1024 --parties 100";
+    let with = |choices: &'static str| Vec::from_iter(arguments.split(' ').chain(choices.split(' ')));
+    for choices in ["--batch 1 --format json", "--batch 1 --goods quantity"] {
+        let told: Value = serde_json::from_str(&here.succeed(&with(choices)).await).unwrap();
+        let recorded = told["measured"]["transfers"].as_u64().expect("a count");
+        assert!((1_400..1_800).contains(&recorded), "four of five are new: {told:#}");
+    }
+    let refused = here.run(&["bench", "--gathered"]).await;
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("give --batch 1"), "{refused:?}");
+}

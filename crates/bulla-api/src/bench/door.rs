@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bulla_client::{
-    ANSWERS_MEDIA_TYPE, BatchAnswer, BatchRequest, Client, CompactAnswer, ItemAnswer, Quantity, Stage,
-    TRANSFERS_MEDIA_TYPE, TransferRequest,
+    ANSWERS_MEDIA_TYPE, BatchAnswer, BatchRequest, Client, ClientError, CompactAnswer, Gatherer, ItemAnswer, Quantity,
+    Stage, TRANSFERS_MEDIA_TYPE, TransferRequest,
 };
 use bulla_ledger::{Rejection, Transfer};
 use bulla_node::{Answer, Batch, Item, Node};
@@ -28,6 +28,8 @@ pub(crate) enum Format {
 pub(crate) enum Door {
     /// At servers, through the client library.
     Client(Format),
+    /// At servers, one transfer at a time, through a gatherer that all callers share.
+    Gathered(Format, Gatherer),
     /// At the server with this host and port, over bare connections.
     Bare(Format, String),
     /// At a server that is part of this program.
@@ -37,6 +39,7 @@ pub(crate) enum Door {
 /// A way through a door, for one request at a time.
 pub(super) enum Line {
     Client(Format, Arc<Client>),
+    Gathered(Format, Gatherer),
     Bare(Format, Bare),
     Embedded(Node),
 }
@@ -50,6 +53,7 @@ impl Door {
         let client = Arc::new(client);
         let line = async |_| match self {
             Door::Client(format) => Ok(client.live().await.map(|()| Line::Client(*format, client.clone()))?),
+            Door::Gathered(format, gatherer) => Ok(Line::Gathered(*format, gatherer.clone())),
             Door::Bare(format, authority) => Ok(Line::Bare(*format, Bare::open(authority).await?)),
             Door::Embedded(node) => Ok(Line::Embedded(node.clone())),
         };
@@ -67,6 +71,16 @@ impl Line {
             Line::Client(Format::Compact, client) => of_compact(&client.submit_compact(transfers, false).await?, fates),
             Line::Client(Format::Json, client) => {
                 of_json(&client.submit_batch(in_json(transfers), Stage::Recorded).await?, fates)
+            }
+            Line::Gathered(Format::Compact, gatherer) => {
+                of_compact(&[gatherer.submit_compact(transfers[0]).await?], fates)
+            }
+            Line::Gathered(Format::Json, gatherer) => {
+                let answer = match gatherer.submit(request(&transfers[0])).await {
+                    Err(ClientError::Refused(problem)) if !problem.retryable => ItemAnswer::Problem(*problem),
+                    recorded => ItemAnswer::Recorded(recorded?),
+                };
+                of_json(&BatchAnswer { results: vec![answer] }, fates)
             }
             Line::Bare(Format::Compact, bare) => {
                 let body = Vec::from_iter(transfers.iter().map(Transfer::encode));
@@ -92,15 +106,18 @@ impl Line {
 const PATH: &str = "/v1/transfers";
 
 fn in_json(transfers: &[Transfer]) -> BatchRequest {
-    let request = |transfer: &Transfer| TransferRequest {
+    BatchRequest { atomic: false, transfers: transfers.iter().map(request).collect() }
+}
+
+fn request(transfer: &Transfer) -> TransferRequest {
+    TransferRequest {
         record_id: Some(transfer.record_id.0),
         asset: Some(transfer.asset_id.0.into()),
         from: Some(transfer.from.0.into()),
         to: Some(transfer.to.0.into()),
         quantity: transfer.quantity_asset.then(|| Quantity::from_units(transfer.quantity, 0)),
         ..TransferRequest::default()
-    };
-    BatchRequest { atomic: false, transfers: transfers.iter().map(request).collect() }
+    }
 }
 
 fn of_compact(answers: &[CompactAnswer], fates: &[Fate]) -> Result<u64, Failure> {

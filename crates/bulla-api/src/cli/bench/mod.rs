@@ -8,6 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use bulla_client::{Client, Gatherer};
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -101,6 +102,9 @@ pub(crate) struct Bench {
     /// the leader does. Nothing is asked again. Histories, receipts and proofs are still asked for through the library
     #[arg(long)]
     bare: bool,
+    /// With --batch 1: the callers share a gatherer of the client library, which sends what they ask at the same time in one request
+    #[arg(long, conflicts_with_all = ["bare", "embedded"])]
+    gathered: bool,
     /// Have one server in the same program as the callers, which call it without HTTP: the API for embedding. It leads,
     /// and what the servers take includes what the callers do
     #[arg(long, conflicts_with_all = ["format", "bare", "keep"])]
@@ -126,6 +130,9 @@ impl Bench {
     pub(crate) async fn run(self, servers: &Servers, printer: &Printer) -> Result<Exit, Failure> {
         if self.comeback && self.embedded && self.nodes == 1 {
             return Err(Failure::could_not("--comeback stops a process: leave out --embedded, or give more --nodes"));
+        }
+        if self.gathered && self.batch != 1 {
+            return Err(Failure::could_not("--gathered gathers single transfers: give --batch 1"));
         }
         if self.callers * self.depth > IN_FLIGHT_MAX {
             return Err(Failure::could_not(format!("--callers times --depth is {IN_FLIGHT_MAX} at most: give less")));
@@ -158,6 +165,14 @@ impl Bench {
     /// Requests with transfers.
     fn in_flight(&self) -> u64 {
         self.callers * self.depth + self.singles
+    }
+
+    /// The way through the client library.
+    fn door_of(&self, client: Client) -> Door {
+        match self.gathered {
+            true => Door::Gathered(self.format, Gatherer::new(client)),
+            false => Door::Client(self.format),
+        }
     }
 
     fn wanted(&self, door: Door) -> Wanted {
@@ -196,7 +211,7 @@ impl Bench {
             "readers": self.readers, "goods": format!("{:?}", self.goods), "format": format!("{:?}", self.format),
             "embedded": self.embedded, "choice": format!("{:?}", self.choice), "ids": format!("{:?}", self.ids),
             "assets": self.assets, "parties": self.parties, "rejections": self.rejections, "repeats": self.repeats,
-            "question": format!("{:?}", self.question), "singles": self.singles,
+            "question": format!("{:?}", self.question), "singles": self.singles, "gathered": self.gathered,
             "bare": self.bare, "depth": self.depth, "read_rate": self.read_rate, "singles_rate": self.singles_rate,
         })
     }

@@ -4,7 +4,7 @@ use bulla_client::{Client, ClientOptions};
 use bulla_sealing::Policy;
 
 use super::{Bench, limits_in};
-use crate::bench::{self, Door};
+use crate::bench;
 use crate::cli::{Exit, Failure, Printer, Servers};
 
 impl Bench {
@@ -37,7 +37,7 @@ impl Bench {
         }
         let limits = self.limits.as_deref().map(limits_in).transpose()?;
 
-        let report = bench::measure(self.wanted(Door::Client(self.format)), client, &each).await?;
+        let report = bench::measure(self.wanted(self.door_of(client()?)), client, &each).await?;
         bench::check_sealed(report.leaves.clone(), &client()?).await?;
         let leaves = report.leaves.end - report.leaves.start;
         let agree = if each.len() > 1 { ", and those that were asked agree" } else { "" };

@@ -7,22 +7,27 @@ use crate::rows::{
 };
 use crate::work::Work;
 
-const BOUNDS: [Row; 11] = [
+const BOUNDS: [Row; 12] = [
     never_idle(SINGLES_AGAINST_PUTS),
     instead(SINGLES_AGAINST_PUTS, EMPTY, "--rate 10 --batch 1 --readers 64 --question nothing --bare"),
-    instead(SINGLES_AGAINST_PUTS, GATHERED, "--batch 64 --callers 1 --format json --bare"),
+    instead(SINGLES_AGAINST_PUTS, GATHERED, "--batch 1 --callers 64 --format json --gathered"),
     never_idle(EMBEDDED_AGAINST_PUTS),
+    instead(EMBEDDED_AGAINST_PUTS, "  one call for those of all callers", "--batch 256 --callers 1 --embedded"),
     instead(EMBEDDED_AGAINST_PUTS, ALONE, "--batch 1 --callers 256 --embedded --nodes 1"),
     never_idle(BATCHES_AGAINST_ROWS),
     instead(BATCHES_AGAINST_ROWS, ALONE, "--batch 1000 --nodes 1"),
     never_idle(SINGLES_AGAINST_ROWS),
     instead(SINGLES_AGAINST_ROWS, EMPTY, "--rate 10 --batch 1 --readers 32 --question nothing --bare"),
-    instead(SINGLES_AGAINST_ROWS, GATHERED, "--batch 32 --callers 1 --bare"),
-    instead(SINGLES_AGAINST_ROWS, "  gathered, to a server that is alone", "--batch 32 --callers 1 --bare --nodes 1"),
+    instead(SINGLES_AGAINST_ROWS, GATHERED, "--batch 1 --callers 32 --gathered"),
+    instead(
+        SINGLES_AGAINST_ROWS,
+        "  gathered, to a server that is alone",
+        "--batch 1 --callers 32 --gathered --nodes 1",
+    ),
 ];
 
 const EMPTY: &str = "  exchanges over HTTP that do nothing";
-const GATHERED: &str = "  those of all callers gathered into one request";
+const GATHERED: &str = "  gathered by the client library";
 const ALONE: &str = "  a server that has cores and disk alone";
 
 /// A promise, and then its bounds.

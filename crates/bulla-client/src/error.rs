@@ -145,6 +145,14 @@ impl ClientError {
             _ => false,
         }
     }
+
+    /// The same failure, of acts that may have been recorded in spite of it.
+    pub(crate) fn undecided(self, record_ids: Vec<Uuid>) -> ClientError {
+        match self {
+            ClientError::Undecided { source, .. } => ClientError::Undecided { record_ids, source },
+            source => ClientError::Undecided { record_ids, source: Box::new(source) },
+        }
+    }
 }
 
 fn listed(record_ids: &[Uuid]) -> String {

@@ -118,7 +118,7 @@ impl Exchange {
         let request = |http: &reqwest::Client, url| self.meant(request(http, url));
         let answered = self.ask(path, request, |answer| take(answer).map_err(Failure::Final)).await;
         answered.map_err(|Unanswered { error, may_be_done }| match may_be_done {
-            true => ClientError::Undecided { record_ids, source: Box::new(error) },
+            true => error.undecided(record_ids),
             false => error,
         })
     }

@@ -6,7 +6,7 @@ use bulla_ledger::Transfer;
 use uuid::Uuid;
 
 use crate::failure::may_be_done;
-use crate::rounds::{Rounds, Unanswered};
+use crate::rounds::{Fate, Rounds};
 use crate::{BatchRequest, Client, ClientError, CompactAnswer, ItemAnswer, Problem, Recorded, Stage, TransferRequest};
 
 /// The most acts in one request, and in the queue for the next one.
@@ -18,9 +18,9 @@ const PAYLOAD_BYTES_MAX: usize = 1 << 10;
 /// Records single acts for many tasks, with one request for all that wait: an exchange over HTTP costs several times as much as
 /// recording does. Clones share their requests.
 ///
-/// Each act succeeds or fails by itself. One that comes while a request is under way waits for the answer to that, and so takes
-/// up to twice as long as through [`Client::submit`]; one that is alone waits for nobody. Where a request fails as a whole,
-/// each of its acts is sent by itself, under the same record id and with attempts of its own.
+/// Each act succeeds or fails by itself. One that comes while a request is under way waits for the answer to that, and for one
+/// more for each 500 acts before it; one that is alone waits for nobody. Where a request fails as a whole, each of its acts
+/// and of those behind it is sent by itself, under the same record id and with attempts of its own.
 ///
 /// ```no_run
 /// # use bulla_client::{Client, ClientError, Gatherer, TransferRequest};
@@ -87,12 +87,9 @@ impl Gatherer {
 }
 
 /// What became of an act that was sent alone after its round: that it did not get through now does not say that it did not then.
-fn after<T>(round: Unanswered, record_id: Uuid, alone: Result<T, ClientError>) -> Result<T, ClientError> {
-    alone.map_err(|error| match error {
-        ClientError::Undecided { .. } => error,
-        _ if round == Unanswered::MayBeDone && may_be_done(&error, true) => {
-            ClientError::Undecided { record_ids: vec![record_id], source: Box::new(error) }
-        }
-        _ => error,
+fn after<T>(round: Fate, record_id: Uuid, alone: Result<T, ClientError>) -> Result<T, ClientError> {
+    alone.map_err(|error| match round == Fate::MayBeDone && may_be_done(&error, true) {
+        true => error.undecided(vec![record_id]),
+        false => error,
     })
 }

@@ -18,12 +18,12 @@ pub(crate) struct Rounds<Act, Answer>(mpsc::Sender<Asked<Act, Answer>>);
 
 /// What is known of an act that got no answer of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Unanswered {
+pub(crate) enum Fate {
     NotDone,
     MayBeDone,
 }
 
-type Asked<Act, Answer> = (Act, oneshot::Sender<Result<Answer, Unanswered>>);
+type Asked<Act, Answer> = (Act, oneshot::Sender<Result<Answer, Fate>>);
 
 impl<Act: Send + 'static, Answer: Send + 'static> Rounds<Act, Answer> {
     /// Starts the task that has `send` get an answer for each of up to `acts_max` acts, in their order.
@@ -38,10 +38,10 @@ impl<Act: Send + 'static, Answer: Send + 'static> Rounds<Act, Answer> {
                 match send(client.clone(), acts).await {
                     Ok(answers) => callers.into_iter().zip(answers).for_each(|(caller, its)| _ = caller.send(Ok(its))),
                     Err(error) => {
-                        callers.into_iter().for_each(|caller| _ = caller.send(Err(Unanswered::by(&error))));
+                        callers.into_iter().for_each(|caller| _ = caller.send(Err(Fate::by(&error))));
                         // These have waited through its attempts, and are not to wait through those of another round.
                         while let Ok((_, caller)) = queue.try_recv() {
-                            _ = caller.send(Err(Unanswered::NotDone));
+                            _ = caller.send(Err(Fate::NotDone));
                         }
                     }
                 }
@@ -50,19 +50,19 @@ impl<Act: Send + 'static, Answer: Send + 'static> Rounds<Act, Answer> {
         Rounds(asked)
     }
 
-    pub(crate) async fn ask(&self, act: Act) -> Result<Answer, Unanswered> {
+    pub(crate) async fn ask(&self, act: Act) -> Result<Answer, Fate> {
         let (caller, answered) = oneshot::channel();
         // Both fail when the runtime that sends has ended.
-        self.0.send((act, caller)).await.map_err(|_| Unanswered::NotDone)?;
-        answered.await.unwrap_or(Err(Unanswered::MayBeDone))
+        self.0.send((act, caller)).await.map_err(|_| Fate::NotDone)?;
+        answered.await.unwrap_or(Err(Fate::MayBeDone))
     }
 }
 
-impl Unanswered {
-    fn by(error: &ClientError) -> Unanswered {
+impl Fate {
+    fn by(error: &ClientError) -> Fate {
         match error {
-            ClientError::Undecided { .. } => Unanswered::MayBeDone,
-            _ => Unanswered::NotDone,
+            ClientError::Undecided { .. } => Fate::MayBeDone,
+            _ => Fate::NotDone,
         }
     }
 }
@@ -83,4 +83,27 @@ async fn gather<Act, Answer>(queue: &mut mpsc::Receiver<Asked<Act, Answer>>) -> 
         round.retain(|(_, caller)| !caller.is_closed());
     }
     Some(round)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::{Duration, sleep};
+
+    use super::*;
+    use crate::ClientOptions;
+
+    #[tokio::test(start_paused = true)]
+    async fn acts_that_wait_behind_a_round_that_fails_are_given_back_and_later_ones_are_sent() {
+        let client = Client::new(ClientOptions::new(["http://127.0.0.1:1"])).unwrap();
+        let rounds = Rounds::start(Arc::new(client), 10, |_, acts| async move {
+            sleep(Duration::from_secs(2)).await;
+            if acts == ["fails"] { Err(ClientError::NoEndpoint.undecided(Vec::new())) } else { Ok(acts) }
+        });
+        let ask_at = async |second, act| {
+            sleep(Duration::from_secs(second)).await;
+            rounds.ask(act).await
+        };
+        let answers = tokio::join!(ask_at(0, "fails"), ask_at(1, "waits"), ask_at(3, "later"));
+        assert_eq!(answers, (Err(Fate::MayBeDone), Err(Fate::NotDone), Ok("later")));
+    }
 }

@@ -1,6 +1,6 @@
 //! Doors: by which way transfers come to a server, and whether each met its fate there.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bulla_client::{
     ANSWERS_MEDIA_TYPE, BatchAnswer, BatchRequest, Client, ClientError, CompactAnswer, Gatherer, ItemAnswer, Quantity,
@@ -28,8 +28,8 @@ pub(crate) enum Format {
 pub(crate) enum Door {
     /// At servers, through the client library.
     Client(Format),
-    /// At servers, one transfer at a time, through a gatherer that all callers share.
-    Gathered(Format, Gatherer),
+    /// At servers, one transfer at a time, through a gatherer that all callers share. It has the client of the first.
+    Gathered(Format, OnceLock<Gatherer>),
     /// At the server with this host and port, over bare connections.
     Bare(Format, String),
     /// At a server that is part of this program.
@@ -53,7 +53,10 @@ impl Door {
         let client = Arc::new(client);
         let line = async |_| match self {
             Door::Client(format) => Ok(client.live().await.map(|()| Line::Client(*format, client.clone()))?),
-            Door::Gathered(format, gatherer) => Ok(Line::Gathered(*format, gatherer.clone())),
+            Door::Gathered(format, shared) => {
+                client.live().await?;
+                Ok(Line::Gathered(*format, shared.get_or_init(|| Gatherer::new(client.clone())).clone()))
+            }
             Door::Bare(format, authority) => Ok(Line::Bare(*format, Bare::open(authority).await?)),
             Door::Embedded(node) => Ok(Line::Embedded(node.clone())),
         };

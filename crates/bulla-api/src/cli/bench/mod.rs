@@ -6,9 +6,9 @@ mod own;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
-use bulla_client::{Client, Gatherer};
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -168,9 +168,9 @@ impl Bench {
     }
 
     /// The way through the client library.
-    fn door_of(&self, client: Client) -> Door {
+    fn library_door(&self) -> Door {
         match self.gathered {
-            true => Door::Gathered(self.format, Gatherer::new(client)),
+            true => Door::Gathered(self.format, OnceLock::new()),
             false => Door::Client(self.format),
         }
     }

@@ -37,7 +37,7 @@ impl Bench {
         }
         let limits = self.limits.as_deref().map(limits_in).transpose()?;
 
-        let report = bench::measure(self.wanted(self.door_of(client()?)), client, &each).await?;
+        let report = bench::measure(self.wanted(self.library_door()), client, &each).await?;
         bench::check_sealed(report.leaves.clone(), &client()?).await?;
         let leaves = report.leaves.end - report.leaves.start;
         let agree = if each.len() > 1 { ", and those that were asked agree" } else { "" };

@@ -45,7 +45,7 @@ impl Bench {
         let door = match &embedded {
             Some(server) => Door::Embedded(server.node().clone()),
             None if self.bare => Door::Bare(self.format, urls[0].trim_start_matches("http://").to_owned()),
-            None => self.door_of(cluster.client_of(urls.clone())?),
+            None => self.library_door(),
         };
         let each: Vec<Client> =
             urls.iter().map(|url| cluster.client_of(vec![url.clone()])).collect::<Result<_, _>>()?;

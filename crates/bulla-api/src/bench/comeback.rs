@@ -1,8 +1,11 @@
 //! How long a server takes to come back: with its disk, and without.
 
+use std::fs;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bulla_client::ClusterView;
+use bulla_node::forget_pages;
 use serde_json::{Value, json};
 
 use crate::cli::{Failure, progress_bar};
@@ -31,6 +34,7 @@ impl Comeback {
         if cluster.len() >= 3 {
             cluster.stop(at);
             cluster.replace_disk(at)?;
+            (0..cluster.len()).filter(|other| *other != at).try_for_each(|other| forget_blocks(cluster.data(other)))?;
             without_disk = Some(start(cluster, at, view.sealed_height).await?);
         }
         Ok(Comeback { leaves: view.recorded_size, with_disk, without_disk })
@@ -60,6 +64,15 @@ impl Comeback {
         }));
         words
     }
+}
+
+/// Has a server read its blocks from the disk, as it must when they are old: the check of a run has brought them into memory.
+fn forget_blocks(data: &Path) -> Result<(), Failure> {
+    let unlisted = |error| Failure::caused(format_args!("cannot list the blocks in {}", data.display()), &error);
+    for block in fs::read_dir(data.join("blocks")).map_err(unlisted)? {
+        forget_pages(&block.map_err(unlisted)?.path());
+    }
+    Ok(())
 }
 
 /// Starts a server; says how long it took until it answered that it has this block sealed.

@@ -60,7 +60,7 @@ impl Pair {
     }
 }
 
-fn identity_of(node_id: NodeId) -> Identity {
+pub(crate) fn identity_of(node_id: NodeId) -> Identity {
     let key = |seed: u64| SigningKey::from_bytes(&[seed as u8; 32]);
     let node = |id| ConfigNode { name: format!("node-{id}"), public_key: key(id).verifying_key().to_bytes() };
     let log_key = key(9).verifying_key().to_bytes();
@@ -113,7 +113,7 @@ fn replay_from(height: u64) -> ReplayFrom {
 }
 
 /// Stores blocks of ten enrolments each, as if they had been agreed upon.
-fn record(store: &Store, blocks: u64) {
+pub(crate) fn record(store: &Store, blocks: u64) {
     for height in 0..blocks {
         let items = (1..=10).map(|number| {
             let id = Uuid::from_u64_pair(height, number);
@@ -129,6 +129,16 @@ fn record(store: &Store, blocks: u64) {
         };
         let closed = store.ledger().close(height, closing).unwrap();
         store.ledger().store(&[closed]).unwrap();
+    }
+}
+
+/// Has both voters sign the first blocks.
+pub(crate) fn seal(store: &Store, blocks: u64) {
+    for height in 0..blocks {
+        let checkpoint = store.ledger().checkpoint_from_disk(height).unwrap();
+        for Identity { node_key, node_name, .. } in [1, 2].map(identity_of) {
+            store.ledger().attest(height, &cosign(&node_key, &node_name, &checkpoint, 7)).unwrap();
+        }
     }
 }
 
@@ -217,11 +227,7 @@ async fn whoever_watches_is_told_of_every_seal_also_of_blocks_that_came_whole() 
     let pair = Pair::new();
     let store = pair.open(1);
     record(&store, 2);
-    for (height, node_id) in [(0, 1), (0, 2), (1, 1), (1, 2)] {
-        let Identity { node_key, node_name, .. } = identity_of(node_id);
-        let checkpoint = store.ledger().checkpoint_from_disk(height).unwrap();
-        store.ledger().attest(height, &cosign(&node_key, &node_name, &checkpoint, 7)).unwrap();
-    }
+    seal(&store, 2);
     let _sender = pair.start(1, store).await;
     let receiver = pair.start(2, pair.open(2)).await;
     let mut events = receiver.engine.events.subscribe();

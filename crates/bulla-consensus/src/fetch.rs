@@ -4,7 +4,7 @@
 //! there and back, which need not be faster than new ones are made.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bulla_storage::{Ledger, StorageError};
@@ -32,7 +32,7 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(5);
 /// The most blocks in a run: the sender reads and checks each.
 const RUN_MAX: usize = 256;
 
-/// Fetches one part of blocks that are wanted in the order of their heights.
+/// Fetches one part of blocks that are wanted in the order of their heights. Long ones may be on their way together.
 pub(crate) struct Fetcher<'a> {
     transport: &'a dyn Transport,
     part: Part,
@@ -46,6 +46,8 @@ struct Ahead {
     parts: BTreeMap<u64, Vec<u8>>,
     /// It is asked for no run that begins lower.
     runs_from: u64,
+    /// Held while it is asked for a run, which may bring what others want.
+    turn: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl<'a> Fetcher<'a> {
@@ -55,21 +57,26 @@ impl<'a> Fetcher<'a> {
 
     /// The part as a peer has it, or had it when an earlier one was asked for. Whoever asks again is given what it has now.
     pub(crate) async fn fetch(&self, from: NodeId, height: u64) -> Result<Vec<u8>, PullError> {
-        if let Some(part) = self.ahead_of(from, |ahead| ahead.parts.remove(&height)) {
-            return Ok(part);
+        match self.in_a_run(from, height).await? {
+            Some(part) => Ok(part),
+            None => self.alone(from, height).await,
         }
-        let in_a_run = self.ahead_of(from, |ahead| height >= ahead.runs_from);
-        self.no_run_below(from, height + 1);
-        let mut run = if in_a_run { self.run(from, height).await? } else { Vec::new() }.into_iter();
-        let Some(first) = run.next() else { return self.alone(from, height).await };
-        let runs_from = height + 1 + run.len() as u64;
-        self.ahead_of(from, |ahead| *ahead = Ahead { parts: (height + 1..).zip(run).collect(), runs_from });
-        Ok(first)
     }
 
     /// Whether the part has come already, so that [`Self::fetch`] gives what the peer had some time ago.
     pub(crate) fn has(&self, from: NodeId, height: u64) -> bool {
         self.ahead_of(from, |ahead| ahead.parts.contains_key(&height))
+    }
+
+    async fn in_a_run(&self, from: NodeId, height: u64) -> Result<Option<Vec<u8>>, PullError> {
+        let _turn = self.ahead_of(from, |ahead| ahead.turn.clone()).lock_owned().await;
+        if self.ahead_of(from, |ahead| height >= ahead.runs_from) {
+            self.no_run_below(from, height + 1);
+            let run = self.run(from, height).await?;
+            self.no_run_below(from, height + run.len() as u64);
+            self.ahead_of(from, |ahead| ahead.parts = (height..).zip(run).collect());
+        }
+        Ok(self.ahead_of(from, |ahead| ahead.parts.remove(&height)))
     }
 
     async fn alone(&self, from: NodeId, height: u64) -> Result<Vec<u8>, PullError> {

@@ -65,6 +65,8 @@ mod quarantine;
 mod queue_suite;
 mod rebuild;
 mod refill;
+#[cfg(test)]
+mod refill_suite;
 mod refused;
 #[cfg(test)]
 mod replaced_suite;

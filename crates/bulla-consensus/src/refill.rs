@@ -1,22 +1,43 @@
-//! The blocks of a ledger that is rebuilt: fetched and verified one after the other, and folded in while more of them come.
+//! The blocks of a ledger that is rebuilt: several are on their way while one is verified, and those before it are folded in.
+//!
+//! ```text
+//!  bring    7 ────────▶  10 ────────▶      the peer reads and checks it, sends it, and this disk takes it
+//!              8 ────────▶  11 ────────▶
+//!                 9 ────────▶
+//!  verify               7  8  9  10        from the disk, on top of the log before it
+//!  fold                    7  8  9  10
+//! ```
+//! What was brought ahead is a partial file until it is its turn, and so never passes for this server's own. See decision 84.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bulla_sealing::Frontier;
-use bulla_storage::{Adoption, CheckedBlock, Lacking, StagedProof, StorageError, Store};
-use tokio::sync::mpsc;
+use bulla_storage::{Adoption, CheckedBlock, Lacking, StagedBlock, StagedProof, StorageError, Store};
+use futures::{StreamExt, stream};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
 use crate::fetch::Fetcher;
 use crate::message::Part;
-use crate::pull::{PullError, stage};
+use crate::pull::PullError;
 use crate::rebuild::{AGAIN, NotYet, Rebuild, wrong};
 use crate::transport::NodeId;
 
+/// Blocks that are brought beside the one whose turn it is.
+const AHEAD_MAX: usize = 2;
+
 /// Verified blocks in memory that wait to be folded in.
-const AHEAD_MAX: usize = 1;
+const VERIFIED_MAX: usize = 2;
+
+/// A block that is on its way, and who sends it. Fails if it does not come, or need not.
+type Coming = oneshot::Receiver<(NodeId, StagedBlock)>;
 
 /// One attempt to get what is lacking.
 struct Refill<'a> {
     rebuild: &'a Rebuild<'a>,
+    /// Who is asked first. If it sends no block, whoever has a good one takes its place.
+    first: AtomicU64,
     blocks: Fetcher<'a>,
     sides: Fetcher<'a>,
 }
@@ -25,10 +46,17 @@ impl Rebuild<'_> {
     /// Folds in what is lacking while more of it comes.
     pub(crate) async fn fetch_and_fold(&self, first: NodeId, adoption: Adoption) -> Result<Adoption, NotYet> {
         let (lacking, log) = (adoption.lacking(), adoption.log().clone());
-        let (verified, to_fold) = mpsc::channel(AHEAD_MAX);
+        let (coming, to_verify) = mpsc::channel(AHEAD_MAX);
+        let (verified, to_fold) = mpsc::channel(VERIFIED_MAX);
         let fetcher = |part| Fetcher::new(&**self.fence, part, lacking.sides.end.saturating_sub(1));
-        let refill = Refill { rebuild: self, blocks: fetcher(Part::Block), sides: fetcher(Part::Side) };
-        match tokio::join!(refill.fetch(first, &lacking, log, verified), self.fold(adoption, to_fold)) {
+        let refill =
+            Refill { rebuild: self, first: first.into(), blocks: fetcher(Part::Block), sides: fetcher(Part::Side) };
+        let ((), fetched, folded) = tokio::join!(
+            refill.bring_ahead(lacking.blocks.clone(), &coming),
+            refill.verify(&lacking, log, to_verify, verified),
+            self.fold(adoption, to_fold),
+        );
+        match (fetched, folded) {
             (Ok(()), Ok(adoption)) => Ok(adoption),
             (Err(not_yet), Ok(adoption)) => {
                 self.blocking(move |store| store.ledger().give_up(adoption)).await.map_err(wrong)?;
@@ -57,17 +85,35 @@ impl Rebuild<'_> {
 }
 
 impl Refill<'_> {
+    /// Brings blocks before it is their turn, until no more are wanted. What fails is tried again then, and told. What was
+    /// begun is waited for, so that nothing is written behind the back of the next attempt.
+    async fn bring_ahead(&self, heights: Range<u64>, coming: &mpsc::Sender<Coming>) {
+        let wanted = stream::unfold(heights, move |mut heights| async move {
+            let (height, (came, comes)) = (heights.next()?, oneshot::channel());
+            coming.send(comes).await.ok()?;
+            Some(((height, came), heights))
+        });
+        let all = wanted.for_each_concurrent(None, |(height, came)| async move {
+            let (store, from) = (&self.rebuild.store, self.first());
+            if !store.ledger().is_staged(height)
+                && store.has_room().unwrap_or(false)
+                && let Ok(file) = self.bring(from, height).await
+            {
+                let _nobody_waits = came.send((from, file));
+            }
+        });
+        all.await;
+    }
+
     /// Stages what is lacking, each block verified on top of the log before it. Own blocks are good where all have signed
-    /// them; all others come from `first`, or whoever has good ones, and takes its place if it sends none.
-    async fn fetch(
+    /// them; all others come from peers.
+    async fn verify(
         &self,
-        mut first: NodeId,
         lacking: &Lacking,
         mut log: Frontier,
+        mut coming: mpsc::Receiver<Coming>,
         verified: mpsc::Sender<Option<CheckedBlock>>,
     ) -> Result<(), NotYet> {
-        let ledger = self.rebuild.store.ledger();
-        let mut came = None;
         for height in lacking.sides.clone() {
             while !self.rebuild.store.has_room().map_err(wrong)? {
                 if verified.is_closed() {
@@ -80,20 +126,16 @@ impl Refill<'_> {
             self.rebuild.tell(format!("block {height} of {} to be verified", lacking.sides.end - 1));
             let mut block = None;
             if lacking.blocks.contains(&height) {
-                // The next one comes into memory meanwhile. If it does not, that is told when it is its turn.
-                let next = async {
-                    let is_lacking = lacking.blocks.contains(&(height + 1)) && !ledger.is_staged(height + 1);
-                    if is_lacking { self.blocks.fetch(first, height + 1).await.ok() } else { None }
-                };
-                let (fetched, next_came) = tokio::join!(self.fetch_block(first, height, &log, came), next);
-                let (from, fetched) = fetched?;
-                (log, came) = (fetched.log.clone(), next_came);
-                if came.is_none() {
-                    first = from;
+                let came = coming.recv().await.expect("each block that is lacking is announced").await;
+                let (sender, came) = came.ok().unzip();
+                let (from, fetched) = self.fetch_block(sender.unwrap_or(self.first()), height, &log, came).await?;
+                if sender.is_none() {
+                    self.first.store(from, Ordering::Relaxed);
                 }
+                log = fetched.log.clone();
                 block = Some(fetched);
             } else {
-                self.fetch_side(first, height).await.map_err(pulled)?;
+                self.fetch_side(self.first(), height).await.map_err(pulled)?;
             }
             if verified.send(block).await.is_err() {
                 // Folding failed, and says why.
@@ -109,7 +151,7 @@ impl Refill<'_> {
         first: NodeId,
         height: u64,
         before: &Frontier,
-        mut came: Option<Vec<u8>>,
+        mut came: Option<StagedBlock>,
     ) -> Result<(NodeId, CheckedBlock), NotYet> {
         if came.is_none() && self.rebuild.store.ledger().is_staged(height) {
             self.fetch_side(first, height).await.map_err(pulled)?;
@@ -143,15 +185,15 @@ impl Refill<'_> {
         peer: NodeId,
         height: u64,
         before: &Frontier,
-        came: Option<Vec<u8>>,
+        came: Option<StagedBlock>,
     ) -> Result<CheckedBlock, PullError> {
         let is_old = self.sides.has(peer, height);
         self.fetch_side(peer, height).await?;
         let file = match came {
             Some(file) => file,
-            None => self.blocks.fetch(peer, height).await?,
+            None => self.bring(peer, height).await?,
         };
-        self.rebuild.blocking(move |store| stage(store.ledger(), height, &file)).await?;
+        self.rebuild.blocking(move |_| file.finish()).await?;
         let block = self.check(height, before).await?;
         if !(is_old && matches!(block.proof, StagedProof::TooFew(_))) {
             return Ok(block);
@@ -161,9 +203,24 @@ impl Refill<'_> {
         Ok(self.check(height, before).await?)
     }
 
+    /// Has a block of a peer on this disk, not staged yet.
+    async fn bring(&self, peer: NodeId, height: u64) -> Result<StagedBlock, PullError> {
+        let block = self.blocks.fetch(peer, height).await?;
+        let write = move |store: &Store| {
+            let mut file = store.ledger().stage(height)?;
+            file.write(0, &block)?;
+            file.synced()
+        };
+        Ok(self.rebuild.blocking(write).await?)
+    }
+
     async fn fetch_side(&self, peer: NodeId, height: u64) -> Result<(), PullError> {
         let side = self.sides.fetch(peer, height).await?;
         Ok(self.rebuild.blocking(move |store| store.ledger().stage_side(height, &side)).await?)
+    }
+
+    fn first(&self) -> NodeId {
+        self.first.load(Ordering::Relaxed)
     }
 
     async fn check(&self, height: u64, before: &Frontier) -> Result<CheckedBlock, StorageError> {

@@ -41,6 +41,7 @@ pub struct StagedBlock {
     path: DiskPath,
     partial: DiskPath,
     file: DiskFile,
+    is_synced: bool,
 }
 
 impl StagedBlock {
@@ -49,7 +50,19 @@ impl StagedBlock {
     /// # Errors
     /// When the disk is full or fails.
     pub fn write(&mut self, offset: u64, piece: &[u8]) -> Result<(), StorageError> {
+        self.is_synced = false;
         self.file.write_at(offset, piece)
+    }
+
+    /// Waits until the disk has what was written, so that [`StagedBlock::finish`] need not.
+    ///
+    /// # Errors
+    /// When the disk is full or fails. What it has is not known then, so the block is given up.
+    pub fn synced(self) -> Result<Self, StorageError> {
+        if !self.is_synced {
+            self.file.sync()?;
+        }
+        Ok(Self { is_synced: true, ..self })
     }
 
     /// Says that it is whole. Without this the next [`Store::open`](crate::Store::open) removes it. Its bytes are durable
@@ -58,8 +71,8 @@ impl StagedBlock {
     /// # Errors
     /// When the disk is full or fails.
     pub fn finish(self) -> Result<(), StorageError> {
-        self.file.sync()?;
-        self.partial.rename(&self.path)
+        let Self { partial, path, .. } = self.synced()?;
+        partial.rename(&path)
     }
 }
 
@@ -124,7 +137,7 @@ impl Ledger {
         let partial = partial(&path);
         [&partial, &path].into_iter().try_for_each(DiskPath::remove)?;
         let file = partial.open(Access::Create)?;
-        Ok(StagedBlock { path, partial, file })
+        Ok(StagedBlock { path, partial, file, is_synced: false })
     }
 
     /// Removes what is staged for a height.

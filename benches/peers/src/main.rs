@@ -51,6 +51,9 @@ struct Arguments {
     /// Where the program of bulla is; else it is looked for beside this one
     #[arg(long, value_name = "FILE")]
     bulla: Option<PathBuf>,
+    /// Measure the program that benches/guided-build has made
+    #[arg(long, conflicts_with = "bulla")]
+    guided: bool,
     /// Hold it against this peer only
     #[arg(long, value_name = "NAME")]
     only: Option<Program>,
@@ -88,10 +91,11 @@ async fn main() -> ExitCode {
 
 impl Arguments {
     async fn run(self) -> Result<(), Failure> {
-        let bulla = self.bulla.map(|path| (Program::Bulla, path));
+        let bulla = if self.guided { Some(programs::guided()?) } else { self.bulla };
+        let bulla = bulla.map(|path| (Program::Bulla, path));
         let programs = Programs::new(self.given.into_iter().chain(bulla).collect())?;
         programs.path(Program::Bulla)?;
-        let record = if self.keep { Some(Record::of_this_commit(&programs).await?) } else { None };
+        let record = if self.keep { Some(Record::of_this_commit(&programs, self.guided).await?) } else { None };
         let wanted = |row: &&Row| self.only.is_none_or(|only| row.peer.program() == only);
         let promises = ROWS.iter().filter(wanted).copied();
         let rows: Vec<Row> = match self.bounds {

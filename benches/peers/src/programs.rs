@@ -109,6 +109,16 @@ impl Programs {
     }
 }
 
+/// Where `benches/guided-build` has put its program, if that was built in the same directory as this one.
+///
+/// # Errors
+/// When it is not there, with what to do about it.
+pub fn guided() -> Result<PathBuf, Failure> {
+    let path = env::current_exe().ok().and_then(|this| Some(this.parent()?.with_file_name("guided").join("bulla")));
+    path.filter(|path| path.is_file())
+        .ok_or_else(|| Failure("there is no guided build: run benches/guided-build".to_owned()))
+}
+
 /// Reads `NAME=FILE`.
 ///
 /// # Errors

@@ -15,6 +15,8 @@ use crate::programs::Programs;
 #[derive(Debug)]
 pub struct Record {
     commit: String,
+    /// Whether a profile has guided the build of bulla.
+    guided: bool,
     /// Of the peers.
     versions: BTreeMap<&'static str, String>,
 }
@@ -24,22 +26,25 @@ impl Record {
     ///
     /// # Errors
     /// When anything has changed since, for nobody else could measure that again.
-    pub async fn of_this_commit(programs: &Programs) -> Result<Record, Failure> {
+    pub async fn of_this_commit(programs: &Programs, guided: bool) -> Result<Record, Failure> {
         if !git(&["status", "--porcelain", "--untracked-files=no"]).await?.is_empty() {
             return Err(Failure("a record is of a commit: commit what you have changed first".to_owned()));
         }
         let commit = git(&["show", "--no-patch", "--format=%cs-%h", "HEAD"]).await?;
-        Ok(Record { commit, versions: programs.versions().await })
+        Ok(Record { commit, guided, versions: programs.versions().await })
     }
 
-    /// Writes down runs of so many seconds, in a file of their own; what there was of such runs of this commit is replaced.
+    /// Writes down runs of so many seconds, in a file of their own; what there was of such runs of this build is replaced.
     pub fn keep(&self, seconds: u64, rows: &Value) -> Result<(), Failure> {
-        let Record { commit, versions } = self;
-        let record =
-            json!({ "commit": commit, "machine": machine(), "versions": versions, "seconds": seconds, "rows": rows });
+        let Record { commit, guided, versions } = self;
+        let record = json!({
+            "commit": commit, "guided": guided, "machine": machine(), "versions": versions, "seconds": seconds,
+            "rows": rows,
+        });
+        let build = if *guided { "-guided" } else { "" };
         let cannot = || because("cannot keep the record");
         fs::create_dir_all(RECORDS).map_err(cannot())?;
-        fs::write(format!("{RECORDS}/{commit}-{seconds}s.json"), format!("{record:#}\n")).map_err(cannot())
+        fs::write(format!("{RECORDS}/{commit}{build}-{seconds}s.json"), format!("{record:#}\n")).map_err(cannot())
     }
 }
 

@@ -6,7 +6,7 @@ use bulla_ledger::Transfer;
 use uuid::Uuid;
 
 use crate::failure::may_be_done;
-use crate::rounds::{Fate, Rounds};
+use crate::rounds::{Rounds, Unanswered};
 use crate::{BatchRequest, Client, ClientError, CompactAnswer, ItemAnswer, Problem, Recorded, Stage, TransferRequest};
 
 /// The most acts in one request, and in the queue for the next one.
@@ -87,8 +87,8 @@ impl Gatherer {
 }
 
 /// What became of an act that was sent alone after its round: that it did not get through now does not say that it did not then.
-fn after<T>(round: Fate, record_id: Uuid, alone: Result<T, ClientError>) -> Result<T, ClientError> {
-    alone.map_err(|error| match round == Fate::MayBeDone && may_be_done(&error, true) {
+fn after<T>(round: Unanswered, record_id: Uuid, alone: Result<T, ClientError>) -> Result<T, ClientError> {
+    alone.map_err(|error| match round == Unanswered::MayBeDone && may_be_done(&error, true) {
         true => error.undecided(vec![record_id]),
         false => error,
     })

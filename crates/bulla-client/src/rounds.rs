@@ -18,12 +18,12 @@ pub(crate) struct Rounds<Act, Answer>(mpsc::Sender<Asked<Act, Answer>>);
 
 /// What is known of an act that got no answer of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum Unanswered {
     NotDone,
     MayBeDone,
 }
 
-type Asked<Act, Answer> = (Act, oneshot::Sender<Result<Answer, Fate>>);
+type Asked<Act, Answer> = (Act, oneshot::Sender<Result<Answer, Unanswered>>);
 
 impl<Act: Send + 'static, Answer: Send + 'static> Rounds<Act, Answer> {
     /// Starts the task that has `send` get an answer for each of up to `acts_max` acts, in their order.
@@ -38,10 +38,10 @@ impl<Act: Send + 'static, Answer: Send + 'static> Rounds<Act, Answer> {
                 match send(client.clone(), acts).await {
                     Ok(answers) => callers.into_iter().zip(answers).for_each(|(caller, its)| _ = caller.send(Ok(its))),
                     Err(error) => {
-                        callers.into_iter().for_each(|caller| _ = caller.send(Err(Fate::by(&error))));
+                        callers.into_iter().for_each(|caller| _ = caller.send(Err(Unanswered::by(&error))));
                         // These have waited through its attempts, and are not to wait through those of another round.
                         while let Ok((_, caller)) = queue.try_recv() {
-                            _ = caller.send(Err(Fate::NotDone));
+                            _ = caller.send(Err(Unanswered::NotDone));
                         }
                     }
                 }
@@ -50,19 +50,19 @@ impl<Act: Send + 'static, Answer: Send + 'static> Rounds<Act, Answer> {
         Rounds(asked)
     }
 
-    pub(crate) async fn ask(&self, act: Act) -> Result<Answer, Fate> {
+    pub(crate) async fn ask(&self, act: Act) -> Result<Answer, Unanswered> {
         let (caller, answered) = oneshot::channel();
         // Both fail when the runtime that sends has ended.
-        self.0.send((act, caller)).await.map_err(|_| Fate::NotDone)?;
-        answered.await.unwrap_or(Err(Fate::MayBeDone))
+        self.0.send((act, caller)).await.map_err(|_| Unanswered::NotDone)?;
+        answered.await.unwrap_or(Err(Unanswered::MayBeDone))
     }
 }
 
-impl Fate {
-    fn by(error: &ClientError) -> Fate {
+impl Unanswered {
+    fn by(error: &ClientError) -> Unanswered {
         match error {
-            ClientError::Undecided { .. } => Fate::MayBeDone,
-            _ => Fate::NotDone,
+            ClientError::Undecided { .. } => Unanswered::MayBeDone,
+            _ => Unanswered::NotDone,
         }
     }
 }
@@ -104,6 +104,6 @@ mod tests {
             rounds.ask(act).await
         };
         let answers = tokio::join!(ask_at(0, "fails"), ask_at(1, "waits"), ask_at(3, "later"));
-        assert_eq!(answers, (Err(Fate::MayBeDone), Err(Fate::NotDone), Ok("later")));
+        assert_eq!(answers, (Err(Unanswered::MayBeDone), Err(Unanswered::NotDone), Ok("later")));
     }
 }

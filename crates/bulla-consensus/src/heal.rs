@@ -5,7 +5,7 @@ use bulla_storage::{Finding, Ledger, QuarantineReason, Remedy, RowKey, StorageEr
 use crate::engine::Engine;
 use crate::fetch::fetch_whole;
 use crate::message::Part;
-use crate::pull::{PullError, stage};
+use crate::pull::{PullError, receive};
 use crate::transport::NodeId;
 
 impl Engine {
@@ -69,7 +69,7 @@ impl Engine {
         // Adopting blocks clears away whatever is staged. A peer that falls silent must not hold that up.
         let _alone = self.pulling.lock().await;
         self.with_ledger(move |ledger| {
-            stage(ledger, height, &block)?;
+            receive(ledger, height, &block)?.finish()?;
             ledger.replace_block(height)
         })
         .await

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bulla_storage::{Ledger, ReplayPoint, StorageError};
+use bulla_storage::{Ledger, ReplayPoint, StagedBlock, StorageError};
 use openraft::LogIdOptionExt;
 use openraft::raft::{AppendEntriesRequest, SnapshotResponse};
 use tokio::sync::OwnedMutexGuard;
@@ -191,7 +191,7 @@ impl Engine {
                 let alone = Arc::clone(alone);
                 self.with_ledger(move |ledger| {
                     let _alone = alone;
-                    stage(ledger, height, &block)
+                    receive(ledger, height, &block)?.finish()
                 })
                 .await?;
                 tracing::debug!(height, upto_height, from, "fetched a block");
@@ -224,9 +224,9 @@ fn stopped<E>(_: E) -> PullError {
     PullError::Stopped
 }
 
-/// Keeps a peer's block for later.
-pub(crate) fn stage(ledger: &Ledger, height: u64, block: &[u8]) -> Result<(), StorageError> {
-    let mut staged = ledger.stage(height)?;
-    staged.write(0, block)?;
-    staged.finish()
+/// Writes a peer's block to a file of its own, which is staged once it is finished.
+pub(crate) fn receive(ledger: &Ledger, height: u64, block: &[u8]) -> Result<StagedBlock, StorageError> {
+    let mut file = ledger.stage(height)?;
+    file.write(0, block)?;
+    Ok(file)
 }

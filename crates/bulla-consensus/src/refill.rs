@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use crate::fetch::Fetcher;
 use crate::message::Part;
-use crate::pull::PullError;
+use crate::pull::{PullError, receive};
 use crate::rebuild::{AGAIN, NotYet, Rebuild, wrong};
 use crate::transport::NodeId;
 
@@ -206,12 +206,7 @@ impl Refill<'_> {
     /// Has a block of a peer on this disk, not staged yet.
     async fn bring(&self, peer: NodeId, height: u64) -> Result<StagedBlock, PullError> {
         let block = self.blocks.fetch(peer, height).await?;
-        let write = move |store: &Store| {
-            let mut file = store.ledger().stage(height)?;
-            file.write(0, &block)?;
-            file.synced()
-        };
-        Ok(self.rebuild.blocking(write).await?)
+        Ok(self.rebuild.blocking(move |store| receive(store.ledger(), height, &block)?.synced()).await?)
     }
 
     async fn fetch_side(&self, peer: NodeId, height: u64) -> Result<(), PullError> {

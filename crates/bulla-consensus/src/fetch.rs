@@ -48,6 +48,8 @@ struct Ahead {
     runs_from: u64,
     /// Held while it is asked for a run, which may bring what others want.
     turn: Arc<tokio::sync::Mutex<()>>,
+    /// How often it left such a question unanswered.
+    silences: u64,
 }
 
 impl<'a> Fetcher<'a> {
@@ -69,10 +71,15 @@ impl<'a> Fetcher<'a> {
     }
 
     async fn in_a_run(&self, from: NodeId, height: u64) -> Result<Option<Vec<u8>>, PullError> {
-        let _turn = self.ahead_of(from, |ahead| ahead.turn.clone()).lock_owned().await;
+        let (turn, silences) = self.ahead_of(from, |ahead| (ahead.turn.clone(), ahead.silences));
+        let _turn = turn.lock().await;
+        if self.ahead_of(from, |ahead| ahead.silences > silences) {
+            let source = AskError::Unanswered("its sender has just been waited for in vain".to_owned());
+            return Err(PullError::Fetch { height, source });
+        }
         if self.ahead_of(from, |ahead| height >= ahead.runs_from) {
             self.no_run_below(from, height + 1);
-            let run = self.run(from, height).await?;
+            let run = self.run(from, height).await.inspect_err(|_| self.ahead_of(from, |ahead| ahead.silences += 1))?;
             self.no_run_below(from, height + run.len() as u64);
             self.ahead_of(from, |ahead| ahead.parts = (height..).zip(run).collect());
         }

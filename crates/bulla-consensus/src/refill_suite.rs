@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use tempfile::TempDir;
 use tokio::sync::watch;
-use tokio::time::{Duration, sleep};
+use tokio::time::{Duration, Instant, sleep};
 
 use crate::blocks_suite::{identity_of, record, seal, settings};
 use crate::consensus::Consensus;
@@ -22,6 +22,9 @@ use crate::wire;
 use crate::workers::Workers;
 
 const BLOCKS: u64 = 20;
+
+/// A server that never answers.
+const SILENT: NodeId = 4;
 
 #[tokio::test(start_paused = true)]
 async fn three_blocks_are_on_their_way_at_once_and_no_more() {
@@ -57,6 +60,13 @@ async fn a_server_that_sends_no_blocks_is_soon_asked_no_more() {
         to != 1
     };
     assert!(Emptied::new().await.refill(3, refuses).await.is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_blocks_on_their_way_wait_for_a_silent_sender_together() {
+    let (server, began) = (Emptied::new().await, Instant::now());
+    assert!(server.refill(SILENT, |_, _| false).await.is_some());
+    assert_eq!(began.elapsed().as_secs(), 2 * 7, "once for those, and once when it is asked again");
 }
 
 fn is_run(request: &Request) -> bool {
@@ -116,8 +126,12 @@ struct Sender {
 }
 
 impl Transport for Sender {
-    fn call(&self, to: NodeId, lane: Lane, sent: Bytes, _: Duration) -> BoxFuture<'_, Result<Bytes, TransportError>> {
+    fn call(&self, to: NodeId, lane: Lane, sent: Bytes, ttl: Duration) -> BoxFuture<'_, Result<Bytes, TransportError>> {
         Box::pin(async move {
+            if to == SILENT {
+                sleep(ttl).await;
+                return Err(TransportError::TimedOut);
+            }
             let sent = sent.slice(..sent.len() - ENVELOPE_BYTES);
             let (request, _) = message::read_request(&sent).unwrap();
             if (self.refuses)(to, &request) {

@@ -1,11 +1,10 @@
 //! How long a server takes to come back: with its disk, and without.
 
-use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bulla_client::ClusterView;
-use bulla_node::forget_pages;
+use bulla_node::{BlockFiles, forget_pages};
 use serde_json::{Value, json};
 
 use crate::cli::{Failure, progress_bar};
@@ -68,10 +67,9 @@ impl Comeback {
 
 /// Has a server read its blocks from the disk, as it must when they are old: the check of a run has brought them into memory.
 fn forget_blocks(data: &Path) -> Result<(), Failure> {
-    let unlisted = |error| Failure::caused(format_args!("cannot list the blocks in {}", data.display()), &error);
-    for block in fs::read_dir(data.join("blocks")).map_err(unlisted)? {
-        forget_pages(&block.map_err(unlisted)?.path());
-    }
+    let files =
+        BlockFiles::open(data).map_err(|error| Failure::caused("cannot list the blocks of a server", &error))?;
+    (0..files.blocks()).for_each(|height| forget_pages(&files.path(height)));
     Ok(())
 }
 

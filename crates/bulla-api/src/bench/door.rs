@@ -1,6 +1,6 @@
 //! Doors: by which way transfers come to a server, and whether each met its fate there.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use bulla_client::{
     ANSWERS_MEDIA_TYPE, BatchAnswer, BatchRequest, Client, ClientError, CompactAnswer, Gatherer, ItemAnswer, Quantity,
@@ -10,6 +10,7 @@ use bulla_ledger::{Rejection, Transfer};
 use bulla_node::{Answer, Batch, Item, Node};
 use clap::ValueEnum;
 use futures::future::try_join_all;
+use tokio::sync::OnceCell;
 
 use super::bare::{Bare, json};
 use super::work::Fate;
@@ -29,7 +30,7 @@ pub(crate) enum Door {
     /// At servers, through the client library.
     Client(Format),
     /// At servers, one transfer at a time, through a gatherer that all callers share. It has the client of the first.
-    Gathered(Format, OnceLock<Gatherer>),
+    Gathered(Format, OnceCell<Gatherer>),
     /// At the server with this host and port, over bare connections.
     Bare(Format, String),
     /// At a server that is part of this program.
@@ -54,8 +55,8 @@ impl Door {
         let line = async |_| match self {
             Door::Client(format) => Ok(client.live().await.map(|()| Line::Client(*format, client.clone()))?),
             Door::Gathered(format, shared) => {
-                client.live().await?;
-                Ok(Line::Gathered(*format, shared.get_or_init(|| Gatherer::new(client.clone())).clone()))
+                let first = async || client.live().await.map(|()| Gatherer::new(client.clone()));
+                Ok(Line::Gathered(*format, shared.get_or_try_init(first).await?.clone()))
             }
             Door::Bare(format, authority) => Ok(Line::Bare(*format, Bare::open(authority).await?)),
             Door::Embedded(node) => Ok(Line::Embedded(node.clone())),
@@ -70,16 +71,19 @@ impl Line {
     /// # Errors
     /// When one has another fate than it should, or there is no answer.
     pub(super) async fn submit(&mut self, transfers: &[Transfer], fates: &[Fate]) -> Result<u64, Failure> {
+        // The futures of the client library are large, and callers of the other doors would carry them too.
         match self {
-            Line::Client(Format::Compact, client) => of_compact(&client.submit_compact(transfers, false).await?, fates),
+            Line::Client(Format::Compact, client) => {
+                of_compact(&Box::pin(client.submit_compact(transfers, false)).await?, fates)
+            }
             Line::Client(Format::Json, client) => {
-                of_json(&client.submit_batch(in_json(transfers), Stage::Recorded).await?, fates)
+                of_json(&Box::pin(client.submit_batch(in_json(transfers), Stage::Recorded)).await?, fates)
             }
             Line::Gathered(Format::Compact, gatherer) => {
-                of_compact(&[gatherer.submit_compact(transfers[0]).await?], fates)
+                of_compact(&[Box::pin(gatherer.submit_compact(transfers[0])).await?], fates)
             }
             Line::Gathered(Format::Json, gatherer) => {
-                let answer = match gatherer.submit(request(&transfers[0])).await {
+                let answer = match Box::pin(gatherer.submit(request(&transfers[0]))).await {
                     Err(ClientError::Refused(problem)) if !problem.retryable => ItemAnswer::Problem(*problem),
                     recorded => ItemAnswer::Recorded(recorded?),
                 };

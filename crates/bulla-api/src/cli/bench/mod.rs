@@ -6,7 +6,6 @@ mod own;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
 use clap::Args;
@@ -170,7 +169,7 @@ impl Bench {
     /// The way through the client library.
     fn library_door(&self) -> Door {
         match self.gathered {
-            true => Door::Gathered(self.format, OnceLock::new()),
+            true => Door::Gathered(self.format, Default::default()),
             false => Door::Client(self.format),
         }
     }

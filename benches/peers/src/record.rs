@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::path::Path;
 use std::thread::available_parallelism;
 
 use serde_json::{Value, json};
@@ -9,7 +10,7 @@ use tokio::process::Command;
 
 use crate::failure::{Failure, because};
 use crate::process;
-use crate::programs::Programs;
+use crate::programs::{Program, Programs};
 
 /// What a run is of: a commit, by its date and its hash, and the programs of others.
 #[derive(Debug)]
@@ -25,11 +26,12 @@ impl Record {
     /// Of the commit that is checked out.
     ///
     /// # Errors
-    /// When anything has changed since, for nobody else could measure that again.
+    /// When anything has changed since, or since bulla was built, for nobody else could measure that again.
     pub async fn of_this_commit(programs: &Programs, guided: bool) -> Result<Record, Failure> {
         if !git(&["status", "--porcelain", "--untracked-files=no"]).await?.is_empty() {
             return Err(Failure("a record is of a commit: commit what you have changed first".to_owned()));
         }
+        check_built(&programs.path(Program::Bulla)?)?;
         let commit = git(&["show", "--no-patch", "--format=%cs-%h", "HEAD"]).await?;
         Ok(Record { commit, guided, versions: programs.versions().await })
     }
@@ -46,6 +48,21 @@ impl Record {
         fs::create_dir_all(RECORDS).map_err(cannot())?;
         fs::write(format!("{RECORDS}/{commit}{build}-{seconds}s.json"), format!("{record:#}\n")).map_err(cannot())
     }
+}
+
+/// Fails unless the program is newer than all sources that cargo has listed beside it (its dep-info file).
+fn check_built(program: &Path) -> Result<(), Failure> {
+    let again = |why: &str| Failure(format!("a record is of a commit, and {why}: build {} again", program.display()));
+    let listed = fs::read_to_string(program.with_extension("d")).unwrap_or_default();
+    let (_, sources) = listed.split_once(": ").ok_or_else(|| again("the sources of bulla are not known"))?;
+    let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
+    // A space within a name stands behind a backslash.
+    for source in sources.replace("\\ ", "\0").split_whitespace().map(|source| source.replace('\0', " ")) {
+        if written(source.as_ref()).is_none_or(|source| Some(source) > written(program)) {
+            return Err(again(&format!("{source} has changed")));
+        }
+    }
+    Ok(())
 }
 
 async fn git(arguments: &[&str]) -> Result<String, Failure> {
@@ -73,7 +90,26 @@ const RECORDS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../records");
 
 #[cfg(test)]
 mod tests {
+    use std::time::{Duration, UNIX_EPOCH};
+
     use super::*;
+
+    #[test]
+    fn no_record_is_kept_of_a_program_whose_sources_are_unknown_or_gone_or_newer() {
+        let directory = tempfile::tempdir().unwrap();
+        let [program, source] = ["bulla", "a source.rs"].map(|name| directory.path().join(name));
+        let write =
+            |path, s| fs::File::create(path).unwrap().set_modified(UNIX_EPOCH + Duration::from_secs(s)).unwrap();
+        write(&program, 20);
+        assert!(check_built(&program).unwrap_err().0.contains("not known"));
+        fs::write(program.with_extension("d"), format!("bulla: {}\n", source.to_str().unwrap().replace(' ', "\\ ")))
+            .unwrap();
+        assert!(check_built(&program).is_err());
+        write(&source, 10);
+        check_built(&program).unwrap();
+        write(&source, 30);
+        assert!(check_built(&program).unwrap_err().0.contains("a source.rs has changed"));
+    }
 
     #[test]
     fn a_machine_is_told_by_what_it_has() {

@@ -232,7 +232,8 @@ impl Consensus {
 
     /// Resolves when this node stops, by itself after a failure or because it is told to.
     pub async fn stopped(&self) {
-        let mut metrics = self.engine.raft.metrics();
+        // These end when Raft does, and do not change with every entry.
+        let mut metrics = self.engine.raft.server_metrics();
         while !self.has_stopped() {
             tokio::select! {
                 () = self.engine.stopped() => return,

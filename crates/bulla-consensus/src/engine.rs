@@ -183,7 +183,7 @@ impl Engine {
 
     /// The leader as far as this node knows.
     pub(crate) fn leader(&self) -> Option<NodeId> {
-        self.raft.metrics().borrow_watched().current_leader
+        self.raft.server_metrics().borrow_watched().current_leader
     }
 
     /// Has the leader, which may be this node, write this node's attestation to the log.

@@ -33,7 +33,7 @@ const BATCH_BYTES_MAX: usize = 16 << 20;
 #[derive(Clone)]
 pub(crate) struct LogStore {
     shared: Arc<Shared>,
-    writer: mpsc::UnboundedSender<Task>,
+    writer: mpsc::UnboundedSender<Vec<Task>>,
 }
 
 /// How far the log of a server goes, and its votes.
@@ -72,7 +72,7 @@ pub(crate) fn last_logged(raft_log: &RaftLog) -> io::Result<Option<LogId>> {
 /// What others than Raft do with the log. Does not keep it open.
 pub(crate) struct LogTail {
     shared: Arc<Shared>,
-    writer: mpsc::WeakUnboundedSender<Task>,
+    writer: mpsc::WeakUnboundedSender<Vec<Task>>,
 }
 
 impl LogTail {
@@ -110,6 +110,10 @@ fn purge_to(log_id: LogId) -> LogOp {
     LogOp::PurgeTo { index: log_id.index, log_id: wire::encode(&WireLogId::from(&log_id)).to_vec() }
 }
 
+fn writer_stopped<E>(_: E) -> io::Error {
+    io::Error::other("the log's writer has stopped after a failed write")
+}
+
 fn may_have_payloads(operation: &LogOp) -> bool {
     let LogOp::Append { entry, .. } = operation else { return false };
     match wire::decode_entry(entry.clone()).map(|entry| entry.payload) {
@@ -122,6 +126,8 @@ fn may_have_payloads(operation: &LogOp) -> bool {
 struct Shared {
     store: Arc<Store>,
     tail: Mutex<Tail>,
+    /// What nobody waits for is worth neither an fsync nor waking the writer: it goes with what comes next.
+    patient: Mutex<Vec<Task>>,
     flushed: watch::Sender<Option<u64>>,
     /// The most that one read for a peer brings, in bytes (and at least one entry).
     read_bytes_max: usize,
@@ -177,6 +183,7 @@ impl LogStore {
         let shared = Arc::new(Shared {
             store,
             tail,
+            patient: Mutex::default(),
             flushed,
             read_bytes_max,
             quarantine,
@@ -207,13 +214,19 @@ impl LogStore {
 
     fn queue(&self, operation: LogOp, bytes: usize, done: Done) -> io::Result<()> {
         let task = Task { operation, bytes, done };
-        self.writer.send(task).map_err(|_| io::Error::other("the log's writer has stopped after a failed write"))
+        let (can_wait, mut patient) = (task.can_wait(), self.shared.patient());
+        patient.pop_if(|last| matches!((&last.operation, &task.operation), (LogOp::Committed(_), LogOp::Committed(_))));
+        patient.push(task);
+        if can_wait && !self.writer.is_closed() {
+            return Ok(());
+        }
+        self.writer.send(std::mem::take(&mut patient)).map_err(writer_stopped)
     }
 
     async fn queue_and_wait(&self, operation: LogOp) -> io::Result<()> {
         let (done, written) = oneshot::channel();
         self.queue(operation, 0, Done::Caller(done))?;
-        written.await.unwrap_or_else(|_| Err(io::Error::other("the log's writer has stopped after a failed write")))
+        written.await.map_err(writer_stopped)?
     }
 
     fn read(&self, range: impl RangeBounds<u64>, bytes_max: usize) -> io::Result<Vec<Entry>> {
@@ -293,30 +306,19 @@ impl Shared {
         self.tail.lock().expect("nobody panics with the tail of the log in hand")
     }
 
-    async fn write_all(self: Arc<Self>, mut queue: mpsc::UnboundedReceiver<Task>) {
-        // What nobody waits for is not worth an fsync of its own: it goes with what comes next.
-        let mut patient: Vec<Task> = Vec::new();
-        while let Some(first) = queue.recv().await {
-            let mut bytes = first.bytes;
-            let mut tasks = std::mem::take(&mut patient);
-            tasks.push(first);
+    fn patient(&self) -> MutexGuard<'_, Vec<Task>> {
+        self.patient.lock().expect("tasks are only put in and taken out")
+    }
+
+    async fn write_all(self: Arc<Self>, mut queue: mpsc::UnboundedReceiver<Vec<Task>>) {
+        let bytes_of = |tasks: &[Task]| tasks.iter().map(|task| task.bytes).sum::<usize>();
+        while let Some(mut tasks) = queue.recv().await {
+            let mut bytes = bytes_of(&tasks);
             while bytes < BATCH_BYTES_MAX
-                && let Ok(task) = queue.try_recv()
+                && let Ok(more) = queue.try_recv()
             {
-                bytes += task.bytes;
-                tasks.push(task);
-            }
-            if tasks.iter().all(Task::can_wait) {
-                patient = tasks;
-                patient.dedup_by(|newer, older| {
-                    let both =
-                        matches!((&older.operation, &newer.operation), (LogOp::Committed(_), LogOp::Committed(_)));
-                    if both {
-                        std::mem::swap(older, newer);
-                    }
-                    both
-                });
-                continue;
+                bytes += bytes_of(&more);
+                tasks.extend(more);
             }
             let began = Instant::now();
             self.workers.disk_time().await;
@@ -326,6 +328,7 @@ impl Shared {
             self.pace.wrote(began);
         }
         // Started again, the server shows at once what it had applied.
+        let patient = std::mem::take(&mut *self.patient());
         if (patient.is_empty() || self.write(patient))
             && let Err(error) = self.store.raft_log().note_end()
         {

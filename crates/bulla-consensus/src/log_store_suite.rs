@@ -144,6 +144,27 @@ async fn a_log_that_begins_anew_beyond_its_end_knows_that_after_a_crash() {
     assert_eq!(LogEnd::durable(store.raft_log()).unwrap().last_index, Some(9));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_committed_is_written_with_the_next_entry_or_when_the_log_is_closed() {
+    let directory = TempDir::new().unwrap();
+    let store = Arc::new(Store::open(directory.path(), &new_identity(&directory), StoreOptions::default()).unwrap());
+    let (mut log, writer) =
+        LogStore::open(store.clone(), READ_BYTES_MAX, door(store.clone()), &Workers::default()).unwrap();
+    let written = || store.raft_log().state().committed;
+    let committed = |index| Some(wire::encode(&wire::WireLogId::from(&wire::log_id(1, index))).to_vec());
+    append(&mut log, (0..3).map(|index| command_entry(1, index, 10))).await;
+    for index in 0..3 {
+        log.save_committed(Some(wire::log_id(1, index))).await.unwrap();
+    }
+    assert_eq!(written(), None);
+    append(&mut log, [command_entry(1, 3, 10)]).await;
+    log.save_committed(Some(wire::log_id(1, 3))).await.unwrap();
+    assert_eq!(written(), committed(2));
+    drop(log);
+    writer.ended().await;
+    assert_eq!(written(), committed(3));
+}
+
 pub(crate) fn new_identity(directory: &TempDir) -> Identity {
     let key = |seed: u8| SigningKey::from_bytes(&[seed; 32]);
     let node = ConfigNode { name: "node-1".into(), public_key: key(1).verifying_key().to_bytes() };

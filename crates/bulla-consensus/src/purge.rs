@@ -53,16 +53,19 @@ impl Engine {
 /// A leader puts off a purge while it sends those entries. Of two purges that were asked for, Raft keeps the longer one; one
 /// that it planned itself would take the place of that, and erased payloads would stay in the log.
 pub(crate) async fn keep_log_short(engine: Arc<Engine>) {
-    let (mut metrics, mut asked, mut waits_since) = (engine.raft.metrics(), 0, None);
+    let (mut snapshot, mut metrics) = (engine.raft.watch_snapshot_progress(), engine.raft.metrics());
+    let (mut asked, mut waits_since) = (0, None);
     loop {
-        let superfluous =
-            metrics.borrow_watched().snapshot.next_index().saturating_sub(engine.settings.lag_entries_max);
+        let superfluous = snapshot.get().next_index().saturating_sub(engine.settings.lag_entries_max);
         let next = async {
-            if superfluous >= asked + PURGED_TOGETHER && !engine.waits_for_a_follower(superfluous, &mut waits_since) {
+            if superfluous >= asked + PURGED_TOGETHER {
+                if engine.waits_for_a_follower(superfluous, &mut waits_since) {
+                    return metrics.changed().await.ok();
+                }
                 (asked, waits_since) = (superfluous, None);
                 engine.raft.trigger().purge_log(superfluous - 1).await.ok()?;
             }
-            metrics.changed().await.ok()
+            snapshot.changed().await.ok()
         };
         let goes_on = tokio::select! {
             biased;

@@ -13,7 +13,7 @@ use crate::event::Event;
 
 /// Says who leads, to the log and to whoever asks for as long as somebody does.
 pub(crate) async fn report_leaders(engine: Arc<Engine>) {
-    let mut metrics = engine.raft.metrics();
+    let mut metrics = engine.raft.server_metrics();
     loop {
         let leader = metrics.borrow_and_update().current_leader;
         if engine.leaders.send_replace(leader) != leader {

@@ -94,6 +94,8 @@ mod trio;
 mod types;
 mod unwritten;
 mod waiting;
+#[cfg(test)]
+mod waking_suite;
 mod wire;
 mod workers;
 

@@ -61,7 +61,7 @@ struct Inner {
     fence: Arc<Fence>,
     channels: Channels,
     /// While it takes part.
-    run: RwLock<Option<Consensus>>,
+    run: RwLock<Option<Arc<Consensus>>>,
     /// While it does not.
     quarantine: watch::Sender<Option<QuarantineStatus>>,
     /// The number of the configuration that it knew when the others said that it does not belong to the ledger any more.
@@ -115,7 +115,7 @@ impl Member {
         let Inner { settings, store, fence, channels, .. } = &*self.0;
         let started = Consensus::start_with(settings.clone(), store.clone(), fence.clone(), channels.clone()).await;
         match started {
-            Ok(run) => *self.0.run.write().expect(NO_PANIC) = Some(run),
+            Ok(run) => *self.0.run.write().expect(NO_PANIC) = Some(Arc::new(run)),
             Err(error) if store.quarantine().is_some() => {
                 tracing::error!(%error, "the ledger turned out to be damaged when its log was replayed");
             }
@@ -197,7 +197,7 @@ impl Member {
         }
     }
 
-    pub(crate) fn run(&self) -> Option<Consensus> {
+    pub(crate) fn run(&self) -> Option<Arc<Consensus>> {
         self.0.run.read().expect(NO_PANIC).clone()
     }
 
@@ -245,7 +245,7 @@ impl Member {
 
     /// Waits until the table of `height` is sealed, at most `limit`; whether it is.
     pub async fn wait_sealed(&self, height: u64, limit: Duration) -> bool {
-        self.unless_stopped(Progress::wait_sealed(&self.0.channels.progress, height, limit)).await
+        Box::pin(self.unless_stopped(Progress::wait_sealed(&self.0.channels.progress, height, limit))).await
     }
 
     /// Waits until a leader is known, at most `limit`; none is to a member that is quarantined.
@@ -267,7 +267,7 @@ impl Member {
     /// to it then was not recorded before this was called.
     pub async fn catch_up(&self, limit: Duration) -> bool {
         match self.run().filter(|_| self.0.store.quarantine().is_none()) {
-            Some(run) => run.engine.catch_up(limit).await.is_some(),
+            Some(run) => Box::pin(run.engine.catch_up(limit)).await.is_some(),
             None => false,
         }
     }

@@ -1,4 +1,6 @@
 //! From a batch to what the ledger decided, whichever server leads.
+//!
+//! Every caller has one of these futures, which is as large as the largest that it may wait for: what is rare is boxed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +11,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::consensus::Consensus;
 use crate::submit_error::SubmitError;
+use crate::transport::NodeId;
 use crate::waiting::{Submission, Undecided, are_short, bytes_of};
 
 /// How long to wait before a submission that found no leader is tried again.
@@ -28,13 +31,21 @@ impl Consensus {
         self.check_size(&batch)?;
         let (began, limit) = (Instant::now(), Duration::from_millis(self.engine.settings.submit_ms_max));
         let decided = timeout_at(began + limit, self.submit_until_decided(Arc::new([batch]))).await;
-        let answers = decided.unwrap_or_else(|_late| Err(SubmitError::Unavailable { leader: self.engine.leader() }))?;
-        // Only half of the limit: whoever waits no longer than all of it is to get the answer, which is known.
-        self.engine.until_shown(&answers, (began + limit / 2).min(Instant::now() + SHOWN_WITHIN)).await;
+        let (answers, leader) =
+            decided.unwrap_or_else(|_late| Err(SubmitError::Unavailable { leader: self.engine.leader() }))?;
+        // A leader has its answers from applying.
+        if leader != Some(self.engine.settings.node_id) {
+            // Only half of the limit: whoever waits no longer than all of it is to get the answer, which is known.
+            Box::pin(self.engine.until_shown(&answers, (began + limit / 2).min(Instant::now() + SHOWN_WITHIN))).await;
+        }
         Ok(answers)
     }
 
-    async fn submit_until_decided(&self, batch: Arc<[EncodedBatch]>) -> Result<Vec<Answer>, SubmitError> {
+    /// The answers, and who gave them.
+    async fn submit_until_decided(
+        &self,
+        batch: Arc<[EncodedBatch]>,
+    ) -> Result<(Vec<Answer>, Option<NodeId>), SubmitError> {
         let mut is_tried = false;
         loop {
             if *self.engine.stop.borrow() {
@@ -48,7 +59,9 @@ impl Consensus {
                 None => Ok(None),
             };
             match decided {
-                Ok(Some(mut answers)) => return Ok(answers.pop().expect("one batch has one list of answers")),
+                Ok(Some(mut answers)) => {
+                    return Ok((answers.pop().expect("one batch has one list of answers"), leader));
+                }
                 Ok(None) => sleep(NO_LEADER).await,
                 // That it is refused now does not say what became of it before.
                 Err(SubmitError::Overloaded | SubmitError::DiskFull | SubmitError::MemoryFull { .. }) if is_tried => {
@@ -92,7 +105,9 @@ impl Consensus {
             return Err(SubmitError::Overloaded);
         }
         let room = self.room.clone().try_acquire_many_owned(bytes as u32).map_err(|_| SubmitError::Overloaded)?;
-        self.check_states(&batches, is_short).await?;
+        if self.engine.store.ledger().state_count() >= self.engine.settings.states_max {
+            Box::pin(self.refuse_new_states(&batches, is_short)).await?;
+        }
         let (answer, answered) = oneshot::channel();
         queue.send(Submission { batches, bytes, is_short, answer, _room: room }).map_err(|_| SubmitError::Stopped)?;
         match answered.await {
@@ -112,11 +127,8 @@ impl Consensus {
 
     /// All servers have the same states in memory, so they would run out of it together, and again at every start. The leader
     /// looks because a follower may be behind; a follower, because what the leader refuses has to be passed on again one by one.
-    async fn check_states(&self, batches: &Arc<[EncodedBatch]>, is_short: bool) -> Result<(), SubmitError> {
+    async fn refuse_new_states(&self, batches: &Arc<[EncodedBatch]>, is_short: bool) -> Result<(), SubmitError> {
         let states_max = self.engine.settings.states_max;
-        if self.engine.store.ledger().state_count() < states_max {
-            return Ok(());
-        }
         let (store, batches) = (self.engine.store.clone(), batches.clone());
         let alone = self.engine.looking_for_states[usize::from(is_short)].clone().lock_owned().await;
         let may_add = self.engine.settings.workers.run(move || {

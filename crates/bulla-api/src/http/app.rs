@@ -61,7 +61,7 @@ impl Shared {
         {
             return read(&self.node, self.node.ledger());
         }
-        self.read(read).await
+        Box::pin(self.read(read)).await
     }
 
     /// Runs `read` on a thread of its own: it may wait for the disk.

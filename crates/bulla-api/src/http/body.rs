@@ -1,15 +1,16 @@
 //! The body of a request: of a media type that the route takes, no longer and no slower than allowed.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody};
 use axum::extract::{FromRequest, Request};
 use axum::http::HeaderMap;
-use axum::http::header::CONTENT_TYPE;
-use bulla_client::TRANSFERS_MEDIA_TYPE;
+use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use bulla_client::{ANSWERS_MEDIA_TYPE, TRANSFERS_MEDIA_TYPE};
 use bytes::{Bytes, BytesMut};
-use futures::StreamExt;
+use futures::{FutureExt, StreamExt};
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::app::App;
@@ -23,7 +24,14 @@ pub(crate) enum Posted {
     /// `application/json`.
     Json(Bytes, Sender),
     /// `application/vnd.bulla.transfers`.
-    Transfers(Bytes, Sender),
+    Transfers(Bytes, Sender, AnswersAs),
+}
+
+/// How encoded transfers are to be answered.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AnswersAs {
+    Json,
+    Compact,
 }
 
 /// A JSON body of one shape.
@@ -58,13 +66,17 @@ impl FromRequest<App> for Posted {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, app: &App) -> Result<Posted, ApiError> {
-        let kind = match media_type(request.headers()).as_deref() {
-            Some("application/json") => Posted::Json,
-            Some(TRANSFERS_MEDIA_TYPE) => Posted::Transfers,
+        let encoded = match media_type(request.headers()).as_deref() {
+            Some("application/json") => None,
+            Some(TRANSFERS_MEDIA_TYPE) if wants_compact(request.headers()) => Some(AnswersAs::Compact),
+            Some(TRANSFERS_MEDIA_TYPE) => Some(AnswersAs::Json),
             _ => return Err(unsupported("application/json or application/vnd.bulla.transfers")),
         };
         let (body, sender) = receive(request, app).await?;
-        Ok(kind(body, sender))
+        Ok(match encoded {
+            Some(answers) => Posted::Transfers(body, sender, answers),
+            None => Posted::Json(body, sender),
+        })
     }
 }
 
@@ -107,21 +119,30 @@ fn refused(body: &[u8], error: impl ToString) -> ApiError {
 }
 
 async fn receive(request: Request, app: &App) -> Result<(Bytes, Sender), ApiError> {
-    let time = Duration::from_millis(u64::from(app.limits().body_ms_max));
     let place = request.extensions().get::<Arc<Place>>().cloned();
     let caller = request.extensions().get::<Caller>().cloned().expect("every route asks who calls");
-    if let Some(place) = &place {
+    let mut body = pin!(collect(request.into_body(), app));
+    // A short one has come with its head.
+    let (body, held) = match body.as_mut().now_or_never() {
+        Some(whole) => whole,
+        None => in_time(body, place.as_deref(), app).await?,
+    }?;
+    Ok((body, Sender { caller, held, place }))
+}
+
+/// Waits for the rest of a body. Its sender may lose its place meanwhile.
+async fn in_time<T>(body: impl Future<Output = T>, place: Option<&Place>, app: &App) -> Result<T, ApiError> {
+    let time = Duration::from_millis(u64::from(app.limits().body_ms_max));
+    if let Some(place) = place {
         place.wait(false);
     }
-    let received = tokio::time::timeout(time, collect(request.into_body(), app)).await;
-    if let Some(place) = &place {
+    let received = tokio::time::timeout(time, body).await;
+    if let Some(place) = place {
         place.work().await;
     }
-    let (body, held) = received.unwrap_or_else(|_late| {
-        let detail = format!("the body was not complete after {} ms", time.as_millis());
-        Err(ApiError::request(Fault::BodyTooSlow, detail))
-    })?;
-    Ok((body, Sender { caller, held, place }))
+    received.map_err(|_late| {
+        ApiError::request(Fault::BodyTooSlow, format!("the body was not complete after {} ms", time.as_millis()))
+    })
 }
 
 async fn collect(body: Body, app: &App) -> Result<(Bytes, Held), ApiError> {
@@ -151,6 +172,13 @@ async fn collect(body: Body, app: &App) -> Result<(Bytes, Held), ApiError> {
 fn media_type(headers: &HeaderMap) -> Option<String> {
     let text = headers.get(CONTENT_TYPE)?.to_str().ok()?;
     Some(text.split(';').next()?.trim().to_ascii_lowercase())
+}
+
+fn wants_compact(headers: &HeaderMap) -> bool {
+    let accepts = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    accepts
+        .flat_map(|value| value.split(','))
+        .any(|range| range.split(';').next().is_some_and(|media| media.trim() == ANSWERS_MEDIA_TYPE))
 }
 
 fn unsupported(takes: &str) -> ApiError {

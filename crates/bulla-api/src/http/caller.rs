@@ -2,22 +2,18 @@
 
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::Arc;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, HOST, ORIGIN, WWW_AUTHENTICATE};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
-use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::MethodRouter;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use super::app::App;
 use super::errors::{ApiError, Fault};
-use super::routes::{Methods, method_not_allowed};
-use crate::access::{NotAdmitted, Reread, Role, Tokens, now};
+use crate::access::{NotAdmitted, Role, Tokens, now};
 use crate::html;
 
 /// With which token a request came. Every handler can have it as an extension.
@@ -28,46 +24,27 @@ pub(crate) struct Caller {
     pub(crate) role: Role,
 }
 
-/// Has `handlers` answer those only whom `methods` lets. Without tokens everybody is let.
-pub(super) fn ask(
-    handlers: MethodRouter<App>,
-    methods: Methods,
-    tokens: Option<Arc<Reread<Tokens>>>,
-) -> MethodRouter<App> {
-    handlers.route_layer(from_fn_with_state(Door { methods, tokens }, let_in))
-}
-
-#[derive(Clone)]
-struct Door {
-    methods: Methods,
-    tokens: Option<Arc<Reread<Tokens>>>,
-}
-
-async fn let_in(State(door): State<Door>, mut request: Request, next: Next) -> Response {
-    // Whatever can be got can be asked about.
-    let method = if request.method() == Method::HEAD { "GET" } else { request.method().as_str() };
-    let Some((_, role)) = door.methods.iter().find(|(name, _)| *name == method) else {
-        return method_not_allowed(request).await.into_response();
-    };
-    let only_looks = method == "GET";
-    let caller = match (&door.tokens, role) {
-        (Some(tokens), Some(role)) => check(&tokens.now(), *role, secret(request.headers(), only_looks)),
+/// Who calls, if they have the role that is asked for. Without tokens everybody has every role.
+pub(super) fn let_in(
+    app: &App,
+    asked: Option<Role>,
+    headers: &HeaderMap,
+    only_looks: bool,
+) -> Result<Caller, ApiError> {
+    match (&app.access.tokens, asked) {
+        (Some(tokens), Some(asked)) => check(&tokens.now(), asked, secret(headers, only_looks)),
         (Some(_), None) => Ok(Caller { name: None, role: Role::Reader }),
         (None, _) => Ok(Caller { name: None, role: Role::Admin }),
-    };
-    match caller {
-        Ok(caller) => {
-            request.extensions_mut().insert(caller);
-            next.run(request).await
-        }
-        Err(refusal) => {
-            let mut response = refusal.into_response();
-            if response.status() == StatusCode::UNAUTHORIZED && only_looks && html::is_wanted(request.headers()) {
-                response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(LOGIN));
-            }
-            response
-        }
     }
+}
+
+/// The answer to who is not let in. A browser is to ask its user.
+pub(super) fn turn_away(refusal: ApiError, headers: &HeaderMap, only_looks: bool) -> Response {
+    let mut response = refusal.into_response();
+    if response.status() == StatusCode::UNAUTHORIZED && only_looks && html::is_wanted(headers) {
+        response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(LOGIN));
+    }
+    response
 }
 
 /// Refuses what a page of somebody else has a browser send here. Such a page gives its own name to this machine, and then may do
@@ -158,6 +135,8 @@ impl fmt::Display for Caller {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use axum::Router;
     use axum::body::Body;
     use axum::http::header::{ACCEPT, CONTENT_TYPE};
@@ -167,9 +146,11 @@ mod tests {
     use tempfile::TempDir;
     use tower::ServiceExt;
 
-    use super::super::routes::{LEDGER_HEADER, ROUTES, router_with};
+    use super::super::LEDGER_HEADER;
+    use super::super::route::Operation;
+    use super::super::routes::{ROUTES, router_with};
     use super::*;
-    use crate::access::Access;
+    use crate::access::{Access, Reread};
 
     const NEVER: Time = Time::from_micros(u64::MAX);
 
@@ -323,9 +304,9 @@ mod tests {
     #[tokio::test]
     async fn who_may_do_what_is_written_down_twice() {
         let server = Guarded::start().await;
-        for route in &ROUTES {
+        for route in ROUTES.iter() {
             let path = example(route.path);
-            for (method, _) in route.methods {
+            for Operation { method, .. } in &route.operations {
                 // Whatever else is wrong with such a request, it is not who sends it.
                 let status = async |secret| server.call(method, &path, secret).await.status();
                 let mut who = Vec::new();
@@ -357,7 +338,7 @@ mod tests {
 
         let admin = server.secret(Role::Admin);
         let asking =
-            ROUTES.iter().flat_map(|route| route.methods.iter().map(|(method, _)| (example(route.path), *method)));
+            ROUTES.iter().flat_map(|route| route.operations.iter().map(|one| (example(route.path), one.method)));
         for (path, method) in asking {
             let response = server.browse(method, &path, Some(admin)).await;
             let is_refused = response.status() == StatusCode::UNAUTHORIZED;
@@ -403,8 +384,8 @@ mod tests {
 
     #[test]
     fn whoever_only_looks_changes_nothing() {
-        let changing = ROUTES.iter().flat_map(|route| route.methods).filter(|(method, _)| *method != "GET");
-        for (method, asked) in changing {
+        let changing = ROUTES.iter().flat_map(|route| &route.operations).filter(|one| one.method != "GET");
+        for Operation { method, role: asked, .. } in changing {
             let asked = asked.unwrap_or_else(|| panic!("everybody may {method}"));
             assert!(!Role::Reader.includes(asked) && !Role::Auditor.includes(asked), "{method} for {asked}");
         }

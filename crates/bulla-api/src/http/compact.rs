@@ -2,8 +2,7 @@
 
 use std::error::Error;
 
-use axum::http::HeaderMap;
-use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use bulla_client::{ANSWERS_MEDIA_TYPE, BatchAnswer, CompactAnswer, ItemAnswer, Stage};
 use bulla_ledger::{Act, RecordId, Transfer};
@@ -12,7 +11,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::acts::check_count;
 use super::app::App;
-use super::body::Sender;
+use super::body::{AnswersAs, Sender};
 use super::errors::{ApiError, Fault};
 use super::write::{recorded, status, submit, wait_for};
 
@@ -21,7 +20,7 @@ use super::write::{recorded, status, submit, wait_for};
 /// What a caller commits to in them it keeps itself: a payload cannot travel along.
 pub(super) async fn transfers(
     app: &App,
-    headers: &HeaderMap,
+    wanted: AnswersAs,
     body: Bytes,
     atomic: bool,
     wait: Stage,
@@ -30,7 +29,7 @@ pub(super) async fn transfers(
     let batch = check(app, atomic, body)?;
     // Only JSON names the records. Whoever waits for a seal does not keep the body for that.
     let record_ids: Option<Vec<RecordId>> =
-        (!wants_compact(headers)).then(|| batch.transfers().map(|transfer| transfer.record_id).collect());
+        (wanted == AnswersAs::Json).then(|| batch.transfers().map(|transfer| transfer.record_id).collect());
     let answers = submit(app, &sender.caller, batch).await?;
     let stage = wait_for(app, wait, &answers, sender).await;
     let status = status(wait, stage);
@@ -80,11 +79,4 @@ fn compact(answer: &Answer) -> CompactAnswer {
         }
         Answer::Rejected { rejection } => CompactAnswer::Rejected { code: rejection.code() },
     }
-}
-
-fn wants_compact(headers: &HeaderMap) -> bool {
-    let accepts = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    accepts
-        .flat_map(|value| value.split(','))
-        .any(|range| range.split(';').next().is_some_and(|media| media.trim() == ANSWERS_MEDIA_TYPE))
 }

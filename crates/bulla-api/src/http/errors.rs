@@ -34,8 +34,6 @@ pub(crate) enum Cause {
     Request(Fault, String),
     /// What was asked for is not here, or not yet.
     Missing(Missing),
-    /// The answer took longer than a request may.
-    TimedOut,
     /// This node has as much to do as it takes on.
     Overloaded(Overload),
     /// This node reaches no leader with a majority, so it cannot record.
@@ -159,10 +157,7 @@ impl ApiError {
 
     /// About requests for which this server made these ids. If they may have been recorded, the caller has to know the ids.
     pub(crate) fn with_ids(mut self, made: Vec<Uuid>) -> ApiError {
-        let is_undecided = match &self.cause {
-            Cause::Submit(error) => error.may_be_recorded(),
-            cause => matches!(cause, Cause::TimedOut),
-        };
+        let is_undecided = matches!(&self.cause, Cause::Submit(error) if error.may_be_recorded());
         self.made = if is_undecided { made.into() } else { Box::default() };
         self
     }
@@ -194,7 +189,6 @@ impl ApiError {
             Cause::Storage(StorageError::DiskFull { .. }) => (StatusCode::INSUFFICIENT_STORAGE, "disk_full", true),
             Cause::Storage(StorageError::Quarantined { .. }) | Cause::Quarantined { .. } => quarantined(),
             Cause::Storage(_) => (StatusCode::INTERNAL_SERVER_ERROR, "storage_failed", true),
-            Cause::TimedOut => (StatusCode::SERVICE_UNAVAILABLE, "timed_out", true),
             Cause::Overloaded(_) => (StatusCode::TOO_MANY_REQUESTS, "overloaded", true),
             Cause::NotReady => (StatusCode::SERVICE_UNAVAILABLE, "not_ready", true),
             Cause::Removed => (StatusCode::SERVICE_UNAVAILABLE, "removed", true),
@@ -236,9 +230,6 @@ impl ApiError {
                 format!("this server is quarantined: {reason}; it waits for {waits_for}; ask another server meanwhile")
             }
             Cause::Storage(_) => "this node cannot use its data directory; ask another one".to_owned(),
-            Cause::TimedOut => "there was no answer in time; it may have been recorded all the same, \
-                 so send it again with the same record ids"
-                .to_owned(),
             Cause::Overloaded(overload) => {
                 let what = match overload {
                     Overload::Connections => "connections",

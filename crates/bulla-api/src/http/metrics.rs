@@ -3,13 +3,12 @@
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
-use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bulla_client::{Problem, Time};
 use bulla_node::{Answer, ClusterStatus, FileBytes, Health};
-use metrics::{counter, gauge, histogram};
+use metrics::{counter, gauge};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 
 use super::app::App;
@@ -71,34 +70,6 @@ pub(super) fn count(caller: &Caller, answers: &[Answer]) {
     }
     if repeated > 0 {
         counter!("bulla_repeated_total").increment(repeated);
-    }
-}
-
-/// A request that is counted and timed by its route, so that ids in paths make no new series.
-pub(super) struct Observed {
-    began: Instant,
-    method: &'static str,
-    route: Option<MatchedPath>,
-}
-
-impl Observed {
-    pub(super) fn begin(request: &Request) -> Observed {
-        // A caller may make up methods; no series for each of them.
-        let method = match *request.method() {
-            Method::GET => "GET",
-            Method::HEAD => "HEAD",
-            Method::POST => "POST",
-            _ => "other",
-        };
-        Observed { began: Instant::now(), method, route: request.extensions().get().cloned() }
-    }
-
-    pub(super) fn end(self, status: StatusCode) {
-        let (method, status) = (self.method, status.as_str().to_owned());
-        let route = self.route.as_ref().map_or("none", MatchedPath::as_str).to_owned();
-        histogram!("bulla_http_request_seconds", "method" => method, "route" => route.clone())
-            .record(self.began.elapsed());
-        counter!("bulla_http_requests_total", "method" => method, "route" => route, "status" => status).increment(1);
     }
 }
 

@@ -1,9 +1,9 @@
 //! A node on HTTP: the routes, and the server that listens.
 //!
 //! ```text
-//!   socket ──▶ server ──▶ routes ──▶ write ──prepare──▶ Node::submit ──▶ answer
-//!                            │   └──▶ read  ──────────▶ Ledger ──view──▶ JSON
-//!                            └─ whatever goes wrong ──▶ errors ────────▶ problem+json
+//!   socket ──▶ server ──▶ routes ──▶ reception ──▶ write ──prepare──▶ Node::submit ──▶ answer
+//!                                          │  └──▶ read  ──────────▶ Ledger ──view──▶ JSON
+//!                                          └─ whatever goes wrong ──▶ errors ────────▶ problem+json
 //! ```
 
 mod acts;
@@ -27,8 +27,11 @@ mod page;
 mod prepare;
 mod promise;
 mod read;
+mod reception;
 mod remembered;
 mod room;
+mod route;
+mod route_metrics;
 mod routes;
 mod scrub;
 mod server;
@@ -37,6 +40,7 @@ mod view;
 mod write;
 
 pub(crate) use connections::Place;
+pub use reception::LEDGER_HEADER;
+pub use routes::router;
 pub(crate) use routes::router_with;
-pub use routes::{LEDGER_HEADER, router};
 pub use server::HttpServer;

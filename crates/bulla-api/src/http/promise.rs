@@ -31,7 +31,7 @@ pub(crate) async fn promise(State(app): State<App>, Segment(id): Segment<Uuid>) 
 /// Puts promises into answers. What is recorded stays recorded: when this node cannot promise it, the answers go without.
 pub(super) async fn add(app: &App, answers: Vec<&mut Recorded>) {
     let record_ids = answers.iter().map(|recorded| RecordId(recorded.record_id)).collect();
-    match promises(app, record_ids).await {
+    match Box::pin(promises(app, record_ids)).await {
         Ok(Some(given)) => {
             for (recorded, promise) in answers.into_iter().zip(given) {
                 recorded.promise = Some(promise);

@@ -1,49 +1,25 @@
-//! Which path leads where, and what every request goes through.
+//! Which path leads where, and who may use it.
+
+use std::sync::LazyLock;
 
 use axum::Router;
-use axum::extract::{Request, State};
-use axum::http::header::{CACHE_CONTROL, CONNECTION};
-use axum::http::{HeaderMap, HeaderValue};
-use axum::middleware::{Next, from_fn_with_state};
-use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodRouter, get};
-use bulla_client::Named;
+use axum::http::HeaderValue;
+use axum::http::header::CONNECTION;
+use axum::response::IntoResponse;
 use bulla_node::Node;
-use tracing::Instrument;
-use uuid::Uuid;
 
 use super::app::{App, Shared};
-use super::errors::{ApiError, Cause, Fault, Overload};
+use super::errors::{ApiError, Cause, Overload};
 use super::read::{assets, backup, blocks, cluster, incidents, parties, proofs, records, tiles, timestamps};
+use super::reception::reception;
 use super::remembered::Remembered;
 use super::room::Room;
+use super::route::{Route, delete, get, post, put, route};
 use super::servers::Changing;
-use super::{caller, erase, fresh, home, metrics, openapi, promise, scrub, servers, write};
+use super::{erase, home, metrics, openapi, promise, scrub, servers, write};
 use crate::access::{Access, Role};
 use crate::timestamped::Timestamps;
 use crate::witnessed::Witnesses;
-
-/// The header by which a caller says which ledger it means, and a node which one it has.
-pub const LEDGER_HEADER: &str = "bulla-ledger";
-
-/// A path, who may use it by which method, and what answers.
-pub(super) struct Route {
-    pub(super) path: &'static str,
-    pub(super) methods: Methods,
-    handler: fn() -> MethodRouter<App>,
-}
-
-impl Route {
-    /// Whether a GET tells what the ledger holds. What is public is of sealed blocks and their keys, and a server tells of
-    /// itself however it is.
-    pub(super) fn reads_the_ledger(&self) -> bool {
-        let is_about_the_server = ["/metrics", "/v1/cluster"].contains(&self.path);
-        !is_about_the_server && self.methods.iter().any(|(method, role)| *method == "GET" && *role != PUBLIC)
-    }
-}
-
-/// Methods, each with the role that a caller needs where tokens are asked for. What is not listed does not exist.
-pub(super) type Methods = &'static [(&'static str, Option<Role>)];
 
 /// What proves the ledger to strangers, and whether a server lives: nobody is ever asked for a token.
 const PUBLIC: Option<Role> = None;
@@ -53,60 +29,55 @@ const AUDITOR: Option<Role> = Some(Role::Auditor);
 const OPERATOR: Option<Role> = Some(Role::Operator);
 const ADMIN: Option<Role> = Some(Role::Admin);
 
-pub(super) const ROUTES: [Route; 44] = [
-    route("/", &[("GET", READER)], || get(home::home)),
-    route("/checkpoint", &[("GET", PUBLIC)], || get(tiles::checkpoint)),
-    route("/checkpoint/{size}", &[("GET", PUBLIC)], || get(tiles::checkpoint_of_size)),
-    route("/checkpoint/{size}/seal", &[("GET", PUBLIC)], || get(timestamps::seal_of_size)),
-    route("/checkpoint/{size}/timestamp", &[("GET", PUBLIC)], || get(timestamps::timestamp_of_size)),
-    route("/livez", &[("GET", PUBLIC)], || get(cluster::live)),
-    route("/metrics", &[("GET", AUDITOR)], || get(metrics::scrape)),
-    route("/openapi.json", &[("GET", PUBLIC)], || get(openapi::openapi)),
-    route("/policy", &[("GET", PUBLIC)], || get(tiles::policy)),
-    route("/readyz", &[("GET", PUBLIC)], || get(cluster::ready)),
-    // Bundles of entries are half as long then, and mirrors fetch nothing else as much.
-    route("/tile/{*path}", &[("GET", PUBLIC)], || get(tiles::tile).layer(tiles::Compressible::layer())),
-    route("/timestamp", &[("GET", PUBLIC)], || get(timestamps::timestamp)),
-    route("/v1/assets", &[("GET", READER), ("POST", RECORDER)], || get(assets::assets).post(write::register)),
-    route("/v1/assets/{id}", &[("GET", READER)], || get(assets::asset)),
-    route("/v1/assets/{id}/certificate", &[("GET", READER)], || get(proofs::certificate)),
-    route("/v1/assets/{id}/certificate.html", &[("GET", READER)], || get(proofs::certificate_page)),
-    route("/v1/assets/{id}/history", &[("GET", READER)], || get(assets::history)),
-    route("/v1/assets/{id}/positions", &[("GET", READER)], || get(assets::positions)),
-    route("/v1/assets/{id}/proof", &[("GET", READER)], || get(proofs::proof)),
-    // With payloads and salts, all of them.
-    route("/v1/backup", &[("GET", OPERATOR)], || get(backup::backup)),
-    route("/v1/backup/{height}/block", &[("GET", OPERATOR)], || get(backup::block_file)),
-    route("/v1/backup/{height}/side", &[("GET", OPERATOR)], || get(backup::side_data)),
-    route("/v1/blocks/{height}", &[("GET", READER)], || get(blocks::block)),
-    route("/v1/checkpoint", &[("GET", PUBLIC)], || get(tiles::checkpoint_v1)),
-    route("/v1/classes", &[("GET", READER), ("POST", RECORDER)], || get(parties::classes).post(write::define)),
-    route("/v1/classes/{id}", &[("GET", READER)], || get(parties::class)),
-    route("/v1/cluster", &[("GET", READER)], || get(cluster::cluster)),
-    route("/v1/cluster/leader", &[("POST", OPERATOR)], || axum::routing::post(cluster::transfer_leader)),
-    route("/v1/cluster/learners/{server}", &[("PUT", ADMIN)], || axum::routing::put(servers::add_learner)),
-    route("/v1/cluster/servers/{server}", &[("PUT", ADMIN), ("DELETE", ADMIN)], || {
-        axum::routing::put(servers::add).delete(servers::remove)
-    }),
-    route("/v1/incidents", &[("GET", READER)], || get(incidents::incidents)),
-    route("/v1/parties", &[("GET", READER), ("POST", RECORDER)], || get(parties::parties).post(write::enroll)),
-    route("/v1/parties/{id}", &[("GET", READER)], || get(parties::party)),
-    route("/v1/parties/{id}/holdings", &[("GET", READER)], || get(parties::holdings)),
-    route("/v1/policy", &[("GET", PUBLIC)], || get(tiles::policy_v1)),
-    route("/v1/records/{id}", &[("GET", READER)], || get(records::record)),
-    route("/v1/records/{id}/promise", &[("GET", READER)], || get(promise::promise)),
-    route("/v1/records/{id}/erase", &[("POST", ADMIN)], || axum::routing::post(erase::erase)),
-    route("/v1/records/{id}/receipt", &[("GET", READER)], || get(records::receipt)),
-    route("/v1/scrub", &[("POST", OPERATOR)], || axum::routing::post(scrub::scrub)),
-    route("/v1/tables/{id}", &[("GET", READER)], || get(blocks::table)),
-    route("/v1/timestamp", &[("GET", PUBLIC)], || get(timestamps::timestamp_v1)),
-    route("/v1/transfers", &[("POST", RECORDER)], || axum::routing::post(write::transfers)),
-    route("/vkeys", &[("GET", PUBLIC)], || get(tiles::verifier_keys)),
-];
-
-const fn route(path: &'static str, methods: Methods, handler: fn() -> MethodRouter<App>) -> Route {
-    Route { path, methods, handler }
-}
+pub(super) static ROUTES: LazyLock<[Route; 44]> = LazyLock::new(|| {
+    [
+        route("/", [get(READER, home::home)]),
+        route("/checkpoint", [get(PUBLIC, tiles::checkpoint)]),
+        route("/checkpoint/{size}", [get(PUBLIC, tiles::checkpoint_of_size)]),
+        route("/checkpoint/{size}/seal", [get(PUBLIC, timestamps::seal_of_size)]),
+        route("/checkpoint/{size}/timestamp", [get(PUBLIC, timestamps::timestamp_of_size)]),
+        route("/livez", [get(PUBLIC, cluster::live)]),
+        route("/metrics", [get(AUDITOR, metrics::scrape)]),
+        route("/openapi.json", [get(PUBLIC, openapi::openapi)]),
+        route("/policy", [get(PUBLIC, tiles::policy)]),
+        route("/readyz", [get(PUBLIC, cluster::ready)]),
+        route("/tile/{*path}", [get(PUBLIC, tiles::compressed_tile)]),
+        route("/timestamp", [get(PUBLIC, timestamps::timestamp)]),
+        route("/v1/assets", [get(READER, assets::assets), post(RECORDER, write::register)]),
+        route("/v1/assets/{id}", [get(READER, assets::asset)]),
+        route("/v1/assets/{id}/certificate", [get(READER, proofs::certificate)]),
+        route("/v1/assets/{id}/certificate.html", [get(READER, proofs::certificate_page)]),
+        route("/v1/assets/{id}/history", [get(READER, assets::history)]),
+        route("/v1/assets/{id}/positions", [get(READER, assets::positions)]),
+        route("/v1/assets/{id}/proof", [get(READER, proofs::proof)]),
+        // With payloads and salts, all of them.
+        route("/v1/backup", [get(OPERATOR, backup::backup)]),
+        route("/v1/backup/{height}/block", [get(OPERATOR, backup::block_file)]),
+        route("/v1/backup/{height}/side", [get(OPERATOR, backup::side_data)]),
+        route("/v1/blocks/{height}", [get(READER, blocks::block)]),
+        route("/v1/checkpoint", [get(PUBLIC, tiles::checkpoint_v1)]),
+        route("/v1/classes", [get(READER, parties::classes), post(RECORDER, write::define)]),
+        route("/v1/classes/{id}", [get(READER, parties::class)]),
+        route("/v1/cluster", [get(READER, cluster::cluster)]),
+        route("/v1/cluster/leader", [post(OPERATOR, cluster::transfer_leader)]),
+        route("/v1/cluster/learners/{server}", [put(ADMIN, servers::add_learner)]),
+        route("/v1/cluster/servers/{server}", [put(ADMIN, servers::add), delete(ADMIN, servers::remove)]),
+        route("/v1/incidents", [get(READER, incidents::incidents)]),
+        route("/v1/parties", [get(READER, parties::parties), post(RECORDER, write::enroll)]),
+        route("/v1/parties/{id}", [get(READER, parties::party)]),
+        route("/v1/parties/{id}/holdings", [get(READER, parties::holdings)]),
+        route("/v1/policy", [get(PUBLIC, tiles::policy_v1)]),
+        route("/v1/records/{id}", [get(READER, records::record)]),
+        route("/v1/records/{id}/promise", [get(READER, promise::promise)]),
+        route("/v1/records/{id}/erase", [post(ADMIN, erase::erase)]),
+        route("/v1/records/{id}/receipt", [get(READER, records::receipt)]),
+        route("/v1/scrub", [post(OPERATOR, scrub::scrub)]),
+        route("/v1/tables/{id}", [get(READER, blocks::table)]),
+        route("/v1/timestamp", [get(PUBLIC, timestamps::timestamp_v1)]),
+        route("/v1/transfers", [post(RECORDER, write::transfers)]),
+        route("/vkeys", [get(PUBLIC, tiles::verifier_keys)]),
+    ]
+});
 
 /// The HTTP API of `node`, to be served by [`super::HttpServer`] or called in a test.
 pub fn router(node: Node) -> Router {
@@ -117,7 +88,6 @@ pub fn router(node: Node) -> Router {
 pub(crate) fn router_with(node: Node, witnesses: Witnesses, timestamps: Timestamps, access: Access) -> Router {
     metrics::recorder();
     let room = Room::new(&node.options().limits);
-    let tokens = access.tokens.clone();
     let app = App::new(Shared {
         node,
         witnesses,
@@ -127,16 +97,8 @@ pub(crate) fn router_with(node: Node, witnesses: Witnesses, timestamps: Timestam
         remembered: Remembered::default(),
         changing: Changing::default(),
     });
-    ROUTES
-        .iter()
-        .fold(Router::new(), |router, route| {
-            let handlers = fresh::ask((route.handler)(), route, &app);
-            router.route(route.path, caller::ask(handlers, route.methods, tokens.clone()))
-        })
-        .fallback(unknown_route)
-        .method_not_allowed_fallback(method_not_allowed)
-        .layer(from_fn_with_state(app.clone(), receive))
-        .with_state(app)
+    let unknown = Router::new().fallback_service(reception(&app, None));
+    ROUTES.iter().fold(unknown, |router, route| router.route(route.path, reception(&app, Some(route))))
 }
 
 /// Tells everybody that there is no room for them, and hangs up.
@@ -148,57 +110,53 @@ pub(super) fn refusals() -> Router {
     })
 }
 
-async fn unknown_route(request: Request) -> ApiError {
-    let detail = format!("there is no route {}; GET /openapi.json lists them", request.uri().path());
-    ApiError::request(Fault::UnknownRoute, detail)
-}
-
-pub(super) async fn method_not_allowed(request: Request) -> ApiError {
-    let detail = format!("{} has no method {}", request.uri().path(), request.method());
-    ApiError::request(Fault::MethodNotAllowed, detail)
-}
-
-/// What every request goes through, in one layer: each more would copy all those within it for every request.
-///
-/// Refuses what is meant for another ledger or host, and says in every answer which ledger this is, and whether it may be kept.
-async fn receive(State(app): State<App>, request: Request, next: Next) -> Response {
-    let observed = metrics::Observed::begin(&request);
-    let span = tracing::debug_span!("request", method = %request.method(), uri = %request.uri());
-    let ledger_id = app.node.ledger_id();
-    let is_meant = check_ledger(request.headers(), ledger_id).and_then(|()| caller::know_the_host(&app, &request));
-    let mut response = match is_meant {
-        Ok(()) => next.run(request).instrument(span.clone()).await,
-        Err(refusal) => refusal.into_response(),
-    };
-    // Whoever asked is told, and what a person must know of is logged where it is found.
-    tracing::debug!(parent: &span, status = response.status().as_u16(), "answered");
-    observed.end(response.status());
-    let value = HeaderValue::from_str(&ledger_id.to_string()).expect("a UUID is a header value");
-    response.headers_mut().insert(LEDGER_HEADER, value);
-    // A payload that is erased later would live on with whoever kept the answer.
-    response.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
-    response
-}
-
-fn check_ledger(headers: &HeaderMap, ledger_id: Uuid) -> Result<(), ApiError> {
-    let Some(value) = headers.get(LEDGER_HEADER) else { return Ok(()) };
-    match value.to_str().map(Named::from) {
-        Ok(Named::Id(meant)) if meant == ledger_id => Ok(()),
-        Ok(Named::Id(meant)) => {
-            let detail = format!("the request is meant for ledger {meant}, this is {ledger_id}");
-            Err(ApiError::request(Fault::WrongLedger, detail))
-        }
-        _ => Err(ApiError::request(Fault::BadId, "the header Bulla-Ledger is a UUID")),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use axum::body::Body;
-    use axum::http::header::CONTENT_TYPE;
+    use axum::body::{Body, to_bytes};
+    use axum::extract::Request;
+    use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
+    use metrics_exporter_prometheus::PrometheusBuilder;
     use tower::ServiceExt;
 
     use super::*;
+    use crate::http::LEDGER_HEADER;
+
+    #[tokio::test]
+    async fn a_route_takes_the_methods_that_it_lists_and_each_answer_is_counted_and_names_the_ledger() {
+        let directory = tempfile::tempdir().unwrap();
+        let node = Node::single(directory.path()).await.unwrap();
+        let (ledger_id, router) = (node.ledger_id().to_string(), router(node));
+        let recorder = PrometheusBuilder::new().build_recorder();
+        let _of_this_thread = ::metrics::set_default_local_recorder(&recorder);
+        for (method, path, status, allow) in [
+            ("GET", "/vkeys", 200, None),
+            ("GET", "/vkeys", 200, None),
+            ("HEAD", "/vkeys", 200, None),
+            ("HEAD", "/v1/transfers", 405, Some("POST")),
+            ("BREW", "/v1/assets", 405, Some("GET,HEAD,POST")),
+            ("HEAD", "/nowhere", 404, None),
+        ] {
+            let request = Request::builder().method(method).uri(path).body(Body::empty()).unwrap();
+            let (head, body) = router.clone().oneshot(request).await.unwrap().into_parts();
+            let header = |name| head.headers.get(name).map(|value| value.to_str().unwrap());
+            assert_eq!(
+                (head.status.as_u16(), header("allow"), header(LEDGER_HEADER)),
+                (status, allow, Some(&*ledger_id))
+            );
+            assert!(header("content-length").is_some_and(|length| length != "0"), "{method} {path}");
+            assert_eq!(to_bytes(body, usize::MAX).await.unwrap().is_empty(), method == "HEAD", "{method} {path}");
+        }
+        let told = recorder.handle().render();
+        for line in [
+            r#"bulla_http_request_seconds_count{method="GET",route="/vkeys"} 2"#,
+            r#"bulla_http_requests_total{method="GET",route="/vkeys",status="200"} 2"#,
+            r#"bulla_http_requests_total{method="HEAD",route="/vkeys",status="200"} 1"#,
+            r#"bulla_http_requests_total{method="other",route="/v1/assets",status="405"} 1"#,
+            r#"bulla_http_requests_total{method="HEAD",route="none",status="404"} 1"#,
+        ] {
+            assert!(told.lines().any(|told| told == line), "{line} is not in {told}");
+        }
+    }
 
     #[tokio::test]
     async fn every_answer_says_whether_it_may_be_kept() {
@@ -215,7 +173,7 @@ mod tests {
         assert_eq!(call("POST", "/v1/parties", party).await.1, "no-store");
         let record = call("GET", &format!("/v1/records/{id}?payload=true"), "").await;
         assert_eq!(record, (200, "no-store".to_owned()));
-        for route in &ROUTES {
+        for route in ROUTES.iter() {
             let path = route.path.replace("{id}", id).replace("{height}", "0").replace("{size}", "1");
             call("GET", &path.replace("{*path}", "0/000"), "").await;
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use bulla_client::{
     AssetRequest, BatchAnswer, BatchRequest, ClassRequest, ItemAnswer, PartyRequest, Problem, Recorded, Stage, Time,
@@ -11,7 +11,7 @@ use bulla_client::{
 };
 use bulla_ledger::{RecordId, Rejection};
 use bulla_node::config::LimitsSection;
-use bulla_node::{Answer, Batch, EncodedBatch, Item, SubmitError};
+use bulla_node::{Answer, Batch, EncodedBatch, Item};
 use serde::Deserialize;
 use uuid::Uuid;
 
@@ -141,7 +141,6 @@ pub(crate) struct TransfersQuery {
 pub(crate) async fn transfers(
     State(app): State<App>,
     Params(query): Params<TransfersQuery>,
-    headers: HeaderMap,
     posted: Posted,
 ) -> Result<Response, ApiError> {
     let (body, sender) = match posted {
@@ -150,8 +149,8 @@ pub(crate) async fn transfers(
             let detail = "promises go with acts in JSON; GET /v1/records/{id}/promise gives that of any record";
             return Err(ApiError::request(Fault::InvalidQuery, detail));
         }
-        Posted::Transfers(body, sender) => {
-            return compact::transfers(&app, &headers, body, query.atomic, query.wait, sender).await;
+        Posted::Transfers(body, sender, answers) => {
+            return compact::transfers(&app, answers, body, query.atomic, query.wait, sender).await;
         }
     };
     if query.atomic {
@@ -187,7 +186,7 @@ async fn one(app: &App, mut request: TransferRequest, asked: WaitQuery, sender: 
 /// Records one request that is put together already.
 pub(super) async fn one_item(app: &App, item: Item, asked: WaitQuery, sender: Sender) -> Result<Response, ApiError> {
     let record_id = item.transfer.record_id;
-    let answer = in_time(app, app.node.submit(item)).await?;
+    let answer = app.node.submit(item).await?;
     metrics::count(&sender.caller, std::slice::from_ref(&answer));
     let stage = wait_for(app, asked.wait, std::slice::from_ref(&answer), sender).await;
     let mut recorded = recorded(record_id, &answer, stage)?;
@@ -247,7 +246,7 @@ pub(super) async fn submit(app: &App, caller: &Caller, batch: EncodedBatch) -> R
     if count == 0 {
         return Ok(Vec::new());
     }
-    let answers = in_time(app, app.node.submit_batch(batch)).await?;
+    let answers = app.node.submit_batch(batch).await?;
     assert_eq!(answers.len(), count, "a batch has one answer for each of its items");
     metrics::count(caller, &answers);
     let culprit = answers.iter().enumerate().find_map(|(index, answer)| match answer {
@@ -271,7 +270,9 @@ pub(super) async fn wait_for(app: &App, wait: Stage, answers: &[Answer], sender:
     });
     let limit = Duration::from_millis(u64::from(app.limits().wait_sealed_ms_max));
     match (wait, heights.max()) {
-        (Stage::Sealed, Some(height)) if sender.wait_for(app.node.wait_sealed(height, limit)).await => Stage::Sealed,
+        (Stage::Sealed, Some(height)) if Box::pin(sender.wait_for(app.node.wait_sealed(height, limit))).await => {
+            Stage::Sealed
+        }
         // Nothing was recorded, so there is nothing to wait for.
         (Stage::Sealed, None) => Stage::Sealed,
         // It was recorded before.
@@ -302,12 +303,5 @@ pub(super) fn recorded(record_id: RecordId, answer: &Answer, stage: Stage) -> Re
             repeated,
             promise: None,
         }),
-    }
-}
-
-async fn in_time<T>(app: &App, submitted: impl Future<Output = Result<T, SubmitError>>) -> Result<T, ApiError> {
-    match tokio::time::timeout(app.request_time(), submitted).await {
-        Ok(answer) => Ok(answer?),
-        Err(_) => Err(Cause::TimedOut.into()),
     }
 }

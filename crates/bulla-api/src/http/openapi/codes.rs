@@ -72,7 +72,7 @@ fn comment(fault: &Fault) -> String {
 }
 
 /// What neither the ledger nor the request is to blame for: a cause for each code, and what it means.
-fn failures() -> [(Cause, &'static str); 18] {
+fn failures() -> [(Cause, &'static str); 17] {
     let (name, what, detail) = (String::new, String::new(), String::new());
     [
         (Cause::Submit(SubmitError::Unavailable { leader: None }), "no majority answered in time; it may be recorded"),
@@ -86,7 +86,6 @@ fn failures() -> [(Cause, &'static str); 18] {
         (Cause::Membership(MembershipError::Silent { name: name() }), "servers that this needs do not answer"),
         (Cause::Membership(MembershipError::Refused(name())), "the new servers cannot follow those that there are"),
         (Cause::Storage(StorageError::Corrupt { what, detail }), "the server cannot use its data; ask another one"),
-        (Cause::TimedOut, "there was no answer in time; it may have been recorded all the same"),
         (Cause::Overloaded(Overload::Connections), "the server has as much to do as it takes on"),
         (Cause::NotReady, "the server reaches no leader with a majority; ask another one"),
         (Cause::Removed, "the server was removed from the ledger; ask another one"),

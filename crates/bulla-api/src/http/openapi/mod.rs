@@ -13,6 +13,7 @@ use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement
 use utoipa::{Modify, OpenApi};
 
 use super::read::{assets, backup, blocks, cluster, incidents, parties, proofs, records, tiles, timestamps};
+use super::route::Operation;
 use super::routes::ROUTES;
 use super::{erase, home, metrics, openapi, promise, scrub, servers, write};
 
@@ -104,10 +105,10 @@ impl Modify for Roles {
             "For browsers: the same token as the password, with any user name. What changes anything does not take it.",
         ));
         components.add_security_scheme(LOGIN, SecurityScheme::Http(login.build()));
-        for route in &ROUTES {
+        for route in ROUTES.iter() {
             let path = description.paths.paths.get_mut(&openapi_path(route.path));
             let Some(path) = path else { continue };
-            for (method, role) in route.methods {
+            for Operation { method, role, .. } in &route.operations {
                 let operation = match *method {
                     "GET" => &mut path.get,
                     "PUT" => &mut path.put,
@@ -173,10 +174,7 @@ mod tests {
             .collect();
         let routed: BTreeSet<(String, String)> = ROUTES
             .iter()
-            .flat_map(|route| {
-                let methods = route.methods.iter();
-                methods.map(|(method, _)| (openapi_path(route.path), (*method).to_owned()))
-            })
+            .flat_map(|route| route.operations.iter().map(|one| (openapi_path(route.path), one.method.to_owned())))
             .collect();
         assert_eq!(described, routed);
     }

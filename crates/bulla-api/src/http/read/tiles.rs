@@ -2,7 +2,8 @@
 //!
 //! What is named by a coordinate or a size never changes, so it may be cached for ever; the rest is asked for again.
 
-use axum::extract::State;
+use axum::extract::{Request, State};
+use axum::handler::Handler;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
 use axum::http::{Extensions, HeaderMap, HeaderValue, StatusCode, Version};
 use axum::response::{IntoResponse, Response};
@@ -102,16 +103,13 @@ pub(crate) async fn tile(
 
 /// Marks an answer that is much shorter when it is compressed: hashes are as long as before.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Compressible;
+struct Compressible;
 
-impl Compressible {
-    /// Compresses what is marked, for those who ask for it.
-    pub(crate) fn layer() -> CompressionLayer<impl Predicate> {
-        let is_marked = |_: StatusCode, _: Version, _: &HeaderMap, extensions: &Extensions| {
-            extensions.get::<Compressible>().is_some()
-        };
-        CompressionLayer::new().compress_when(DefaultPredicate::new().and(is_marked))
-    }
+/// As [`tile`], for those too who ask for it compressed: bundles of entries are half as long then, and mirrors fetch nothing else as much.
+pub(crate) async fn compressed_tile(State(app): State<App>, request: Request) -> Response {
+    let is_marked =
+        |_: StatusCode, _: Version, _: &HeaderMap, extensions: &Extensions| extensions.get::<Compressible>().is_some();
+    tile.layer(CompressionLayer::new().compress_when(DefaultPredicate::new().and(is_marked))).call(request, app).await
 }
 
 /// The keys that sign checkpoints, one verifier key a line: the log's first, then every server's.

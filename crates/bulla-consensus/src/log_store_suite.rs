@@ -135,10 +135,7 @@ async fn a_log_that_was_purged_whole_is_empty_after_it_is_opened_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_begins_anew_beyond_its_end_knows_that_after_a_crash() {
     let directory = TempDir::new().unwrap();
-    let identity = new_identity(&directory);
-    let store = Arc::new(Store::open(directory.path(), &identity, StoreOptions::default()).unwrap());
-    let (mut log, _writer) =
-        LogStore::open(store.clone(), READ_BYTES_MAX, door(store.clone()), &Workers::default()).unwrap();
+    let (store, (mut log, _writer)) = open_with_store(&directory, &new_identity(&directory));
     append(&mut log, (0..5).map(|index| command_entry(1, index, 10))).await;
     log.purge(wire::log_id(2, 9)).await.unwrap();
     assert_eq!(LogEnd::durable(store.raft_log()).unwrap().last_index, Some(9));
@@ -147,9 +144,7 @@ async fn a_log_that_begins_anew_beyond_its_end_knows_that_after_a_crash() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_committed_is_written_with_the_next_entry_or_when_the_log_is_closed() {
     let directory = TempDir::new().unwrap();
-    let store = Arc::new(Store::open(directory.path(), &new_identity(&directory), StoreOptions::default()).unwrap());
-    let (mut log, writer) =
-        LogStore::open(store.clone(), READ_BYTES_MAX, door(store.clone()), &Workers::default()).unwrap();
+    let (store, (mut log, writer)) = open_with_store(&directory, &new_identity(&directory));
     let written = || store.raft_log().state().committed;
     let committed = |index| Some(wire::encode(&wire::WireLogId::from(&wire::log_id(1, index))).to_vec());
     append(&mut log, (0..3).map(|index| command_entry(1, index, 10))).await;
@@ -182,8 +177,12 @@ pub(crate) fn new_identity(directory: &TempDir) -> Identity {
 }
 
 fn open(directory: &TempDir, identity: &Identity) -> (LogStore, Worker) {
+    open_with_store(directory, identity).1
+}
+
+fn open_with_store(directory: &TempDir, identity: &Identity) -> (Arc<Store>, (LogStore, Worker)) {
     let store = Arc::new(Store::open(directory.path(), identity, StoreOptions::default()).unwrap());
-    LogStore::open(store.clone(), READ_BYTES_MAX, door(store), &Workers::default()).unwrap()
+    (store.clone(), LogStore::open(store.clone(), READ_BYTES_MAX, door(store), &Workers::default()).unwrap())
 }
 
 fn command_entry(term: u64, index: u64, bytes: usize) -> Entry {

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Wake, Waker};
 
-use bulla_ledger::{PartyId, RecordId, Transfer};
-use bulla_storage::{Batch, Item, Store, StoreOptions};
+use bulla_storage::{Batch, Store, StoreOptions};
 use tempfile::TempDir;
 
 use crate::blocks_suite::settings;
@@ -14,17 +13,18 @@ use crate::consensus::Consensus;
 use crate::log_store_suite::new_identity;
 use crate::settings::Settings;
 use crate::transport::NoPeers;
+use crate::trio::enroll;
 
 #[tokio::test]
 async fn an_entry_wakes_nobody_who_waits_for_another_leader_or_for_the_end() {
     let directory = TempDir::new().unwrap();
     let node = start(&directory).await;
-    node.submit(enroll(1)).await.unwrap();
+    enroll(&node, 1).await.unwrap();
     let (leaders, mut stopped, woken) =
         (node.engine.leaders.subscribe(), pin!(node.stopped()), Arc::new(Woken::default()));
     assert!(stopped.as_mut().poll(&mut Context::from_waker(&Waker::from(woken.clone()))).is_pending());
 
-    node.submit(enroll(2)).await.unwrap();
+    enroll(&node, 2).await.unwrap();
     assert_eq!((leaders.has_changed().unwrap(), woken.0.load(Relaxed)), (false, false));
 
     // As after a failure: Raft ends, and nobody has told the node to stop.
@@ -38,7 +38,7 @@ async fn an_entry_wakes_nobody_who_waits_for_another_leader_or_for_the_end() {
 async fn a_caller_waits_in_less_than_a_kibibyte() {
     let directory = TempDir::new().unwrap();
     let node = start(&directory).await;
-    let bytes = size_of_val(&node.submit(enroll(1)));
+    let bytes = size_of_val(&node.submit(Batch { atomic: false, items: Vec::new() }));
     assert!(bytes < 1_024, "{bytes}");
     node.shutdown().await;
 }
@@ -47,11 +47,6 @@ async fn start(directory: &TempDir) -> Consensus {
     let store = Store::open(directory.path(), &new_identity(directory), StoreOptions::default()).unwrap();
     let settings = Settings { submit_ms_max: 60_000, ..settings(1, 1) };
     Consensus::start(settings, Arc::new(store), Arc::new(NoPeers)).await.unwrap()
-}
-
-fn enroll(number: u8) -> Batch {
-    let transfer = Transfer::enroll(RecordId::from_bytes([number; 16]), PartyId::from_bytes([number; 16]));
-    Batch { atomic: false, items: vec![Item { transfer, payload: None }] }
 }
 
 #[derive(Default)]

@@ -57,7 +57,7 @@ pub(crate) struct Doorkeeper {
     pub(crate) store: Arc<Store>,
     pub(crate) fence: Arc<Fence>,
     /// While it takes part.
-    pub(crate) run: Option<Arc<Consensus>>,
+    pub(crate) run: Option<Consensus>,
 }
 
 impl Doorkeeper {
@@ -121,7 +121,7 @@ impl Doorkeeper {
             Some(run) => Some(run.engine.log_tail.end()),
             None => LogEnd::durable(self.store.raft_log()).ok(),
         };
-        let progress = self.run.as_deref().and_then(Consensus::members_progress).unwrap_or_default();
+        let progress = self.run.as_ref().and_then(Consensus::members_progress).unwrap_or_default();
         let ledger = self.store.ledger();
         let name = self.settings.name_of(from);
         Memory {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 
 use bulla_storage::Store;
@@ -44,7 +45,18 @@ const EVENTS_KEPT: usize = 1_024;
 
 /// One member of the replicated ledger. Clones share it.
 #[derive(Clone)]
-pub struct Consensus {
+pub struct Consensus(Arc<Running>);
+
+impl Deref for Consensus {
+    type Target = Running;
+
+    fn deref(&self) -> &Running {
+        &self.0
+    }
+}
+
+/// What a member consists of, from its start until it stops.
+pub struct Running {
     pub(crate) engine: Arc<Engine>,
     /// Where submissions wait to be proposed, and where to be passed on to the leader: short ones by themselves, so that
     /// they neither wait for long ones here nor are taken for one there.
@@ -53,9 +65,9 @@ pub struct Consensus {
     pub(crate) forwarding_long: mpsc::UnboundedSender<Submission>,
     pub(crate) room: Arc<Semaphore>,
     /// Who writes to the data directory; taken by whoever waits for their end.
-    writers: Arc<Mutex<Vec<Worker>>>,
+    writers: Mutex<Vec<Worker>>,
     /// Everything else that runs until the node stops; taken likewise.
-    pub(crate) tasks: Arc<Mutex<Tasks>>,
+    pub(crate) tasks: Mutex<Tasks>,
 }
 
 /// What outlives one run: who waits for a table or watches events goes on doing so while a member is rebuilt.
@@ -186,9 +198,9 @@ impl Consensus {
         tasks.spawn(&engine, "forward_short", forward(engine.clone(), short));
         tasks.spawn(&engine, "forward_long", forward(engine.clone(), long));
         let room = Arc::new(Semaphore::new(engine.settings.queue_bytes_max.min(Semaphore::MAX_PERMITS)));
-        let writers = Arc::new(Mutex::new(vec![log_writer, blocks_writer]));
-        let tasks = Arc::new(Mutex::new(tasks));
-        let consensus = Consensus { engine, proposing, forwarding_short, forwarding_long, room, writers, tasks };
+        let (writers, tasks) = (Mutex::new(vec![log_writer, blocks_writer]), Mutex::new(tasks));
+        let running = Running { engine, proposing, forwarding_short, forwarding_long, room, writers, tasks };
+        let consensus = Consensus(Arc::new(running));
         let mut tasks = consensus.tasks.lock().expect("tasks are only taken");
         tasks.spawn(&consensus.engine, "record_notices", record_notices(consensus.clone(), noticed));
         tasks.spawn(&consensus.engine, "report_silence", report_silence(consensus.clone()));
@@ -359,7 +371,11 @@ mod tests {
             let node = Consensus::start(settings, store, Arc::new(NoPeers)).await.unwrap();
             assert_eq!(node.wait_leader(Duration::from_secs(60)).await, Some(1));
             node.shutdown().await;
-            assert_eq!(Arc::strong_count(&node.engine), 1, "nobody else uses it any more");
+            assert_eq!(
+                (Arc::strong_count(&node.0), Arc::strong_count(&node.engine)),
+                (1, 1),
+                "nobody else uses it any more"
+            );
         }
     }
 }

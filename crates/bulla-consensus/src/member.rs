@@ -61,7 +61,7 @@ struct Inner {
     fence: Arc<Fence>,
     channels: Channels,
     /// While it takes part.
-    run: RwLock<Option<Arc<Consensus>>>,
+    run: RwLock<Option<Consensus>>,
     /// While it does not.
     quarantine: watch::Sender<Option<QuarantineStatus>>,
     /// The number of the configuration that it knew when the others said that it does not belong to the ledger any more.
@@ -115,7 +115,7 @@ impl Member {
         let Inner { settings, store, fence, channels, .. } = &*self.0;
         let started = Consensus::start_with(settings.clone(), store.clone(), fence.clone(), channels.clone()).await;
         match started {
-            Ok(run) => *self.0.run.write().expect(NO_PANIC) = Some(Arc::new(run)),
+            Ok(run) => *self.0.run.write().expect(NO_PANIC) = Some(run),
             Err(error) if store.quarantine().is_some() => {
                 tracing::error!(%error, "the ledger turned out to be damaged when its log was replayed");
             }
@@ -197,7 +197,7 @@ impl Member {
         }
     }
 
-    pub(crate) fn run(&self) -> Option<Arc<Consensus>> {
+    pub(crate) fn run(&self) -> Option<Consensus> {
         self.0.run.read().expect(NO_PANIC).clone()
     }
 

@@ -245,7 +245,7 @@ impl Member {
 
     /// Waits until the table of `height` is sealed, at most `limit`; whether it is.
     pub async fn wait_sealed(&self, height: u64, limit: Duration) -> bool {
-        Box::pin(self.unless_stopped(Progress::wait_sealed(&self.0.channels.progress, height, limit))).await
+        self.unless_stopped(Progress::wait_sealed(&self.0.channels.progress, height, limit)).await
     }
 
     /// Waits until a leader is known, at most `limit`; none is to a member that is quarantined.

@@ -35,13 +35,15 @@ static LEDGER: HeaderName = HeaderName::from_static(LEDGER_HEADER);
 pub(super) fn reception(app: &App, route: Option<&'static Route>) -> MethodRouter {
     let ledger_id = app.node.ledger_id().to_string().parse().expect("a UUID is a header value");
     let metrics = RouteMetrics::new(route.map_or("none", |route| route.path));
-    let reception = Arc::new(Reception { app: app.clone(), route, ledger_id, metrics });
+    let reads_the_ledger = route.is_some_and(Route::reads_the_ledger);
+    let reception = Arc::new(Reception { app: app.clone(), route, reads_the_ledger, ledger_id, metrics });
     any_service(service_fn(move |request| reception.clone().receive(request)))
 }
 
 struct Reception {
     app: App,
     route: Option<&'static Route>,
+    reads_the_ledger: bool,
     ledger_id: HeaderValue,
     metrics: RouteMetrics,
 }
@@ -73,7 +75,7 @@ impl Reception {
         let (headers, only_looks) = (request.headers(), operation.method == "GET");
         let caller = caller::let_in(&self.app, operation.role, headers, only_looks)
             .map_err(|refusal| caller::turn_away(refusal, headers, only_looks))?;
-        if only_looks && route.reads_the_ledger() {
+        if only_looks && self.reads_the_ledger {
             fresh::new_enough(&self.app, headers).await.map_err(ApiError::into_response)?;
         }
         request.extensions_mut().insert(caller);

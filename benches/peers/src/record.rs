@@ -56,9 +56,10 @@ fn check_built(program: &Path) -> Result<(), Failure> {
     let listed = fs::read_to_string(program.with_extension("d")).unwrap_or_default();
     let (_, sources) = listed.split_once(": ").ok_or_else(|| again("the sources of bulla are not known"))?;
     let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
+    let built = written(program);
     // A space within a name stands behind a backslash.
     for source in sources.replace("\\ ", "\0").split_whitespace().map(|source| source.replace('\0', " ")) {
-        if written(source.as_ref()).is_none_or(|source| Some(source) > written(program)) {
+        if written(source.as_ref()).is_none_or(|source| Some(source) > built) {
             return Err(again(&format!("{source} has changed")));
         }
     }

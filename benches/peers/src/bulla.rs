@@ -9,19 +9,32 @@ use crate::failure::{Failure, because};
 use crate::figures::Figures;
 use crate::process;
 
+/// A directory that Linux has in memory.
+pub const MEMORY: &str = "/dev/shm";
+
+/// Where the servers keep their files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Files {
+    OnDisk,
+    InMemory,
+}
+
 /// Runs `bulla bench` with these arguments for so many seconds. Where there are readers, the figures are theirs.
 ///
 /// # Errors
 /// When it tells no figures: then not everything was where it must be.
-pub async fn run(program: &Path, arguments: &str, seconds: u64) -> Result<Figures, Failure> {
+pub async fn run(program: &Path, arguments: &str, files: Files, seconds: u64) -> Result<Figures, Failure> {
     let mut bench = Command::new(program);
     bench.args(["--json", "bench", "--seconds", &seconds.to_string()]).args(arguments.split(' '));
-    figures(&process::output(&mut bench).await?)
+    if files == Files::InMemory {
+        bench.env("TMPDIR", MEMORY);
+    }
+    figures(&process::output(&mut bench).await?, files)
 }
 
-fn figures(told: &str) -> Result<Figures, Failure> {
+fn figures(told: &str, files: Files) -> Result<Figures, Failure> {
     let told: Value = serde_json::from_str(told).map_err(because("`bulla bench --json` tells no JSON"))?;
-    if told["machine"]["durable"] == false {
+    if files == Files::OnDisk && told["machine"]["durable"] == false {
         return Err(Failure("temporary files are in memory here; set TMPDIR to a directory on a disk".to_owned()));
     }
     let measured = &told["measured"];
@@ -53,13 +66,21 @@ mod tests {
 
     #[test]
     fn what_counts_is_what_was_sealed() {
-        assert_eq!(figures(TOLD), Ok(Figures { per_s: 8_000.0, p99_ms: Some(7.5), busy_per_s: Some(12_500.0) }));
-        assert!(figures(r#"{"measured":{}}"#).is_err());
-        assert!(figures(&TOLD.replace("true", "false")).is_err());
+        assert_eq!(
+            figures(TOLD, Files::OnDisk),
+            Ok(Figures { per_s: 8_000.0, p99_ms: Some(7.5), busy_per_s: Some(12_500.0) })
+        );
+        assert!(figures(r#"{"measured":{}}"#, Files::OnDisk).is_err());
+    }
+
+    #[test]
+    fn what_is_not_durable_has_figures_only_where_that_was_meant() {
+        let told = TOLD.replace("true", "false");
+        assert_eq!([Files::OnDisk, Files::InMemory].map(|files| figures(&told, files).is_ok()), [false, true]);
     }
 
     #[test]
     fn of_a_run_with_readers_their_answers_count() {
-        assert_eq!(figures(&TOLD.replace("null", "30000")).unwrap().per_s, 30_000.0);
+        assert_eq!(figures(&TOLD.replace("null", "30000"), Files::OnDisk).unwrap().per_s, 30_000.0);
     }
 }

@@ -67,13 +67,7 @@ pub const ROWS: [Row; 16] = [
         compared: Compared::Rate,
         target: 3.0,
     },
-    Row {
-        name: "batches of 8,190 in binary, 10^6 unique assets",
-        bulla: Work::Bulla("--batch 8190 --goods unique --assets 1000000"),
-        peer: LARGE_BATCHES,
-        compared: Compared::Rate,
-        target: 1.5,
-    },
+    ASSETS_AGAINST_ACCOUNTS,
     Row {
         name: "batches of 1,000 in JSON",
         bulla: Work::Bulla("--batch 1000 --goods quantity --format json"),
@@ -141,6 +135,14 @@ pub const ROWS: [Row; 16] = [
         target: 1.0,
     },
 ];
+
+pub const ASSETS_AGAINST_ACCOUNTS: Row = Row {
+    name: "batches of 8,190 in binary, 10^6 unique assets",
+    bulla: Work::Bulla("--batch 8190 --goods unique --assets 1000000"),
+    peer: LARGE_BATCHES,
+    compared: Compared::Rate,
+    target: 1.5,
+};
 
 pub const SINGLES_AGAINST_PUTS: Row = Row {
     name: "single requests in JSON, 64 bare connections",

@@ -1,6 +1,6 @@
 //! Bounds: how far a promise that is hard to keep could be kept here at all, and by which other design.
 //!
-//! Each has the peer and the target of its promise, and takes its turns with them. None of them keeps a promise.
+//! Each has the peer and the target of its promise, and takes its turns with them. None counts as keeping it.
 
 use crate::rows::{
     ASSETS_AGAINST_ACCOUNTS, BATCHES_AGAINST_ROWS, Compared, EMBEDDED_AGAINST_PUTS, Row, SINGLES_AGAINST_PUTS,

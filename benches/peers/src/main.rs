@@ -57,7 +57,7 @@ struct Arguments {
     /// Hold it against this peer only
     #[arg(long, value_name = "NAME")]
     only: Option<Program>,
-    /// Also measure what bounds the hardest promises on this machine, and imitate other designs
+    /// Also measure what bounds the hardest promises here, and imitate other designs; needs gigabytes in /dev/shm
     #[arg(long)]
     bounds: bool,
     /// How often each does its work

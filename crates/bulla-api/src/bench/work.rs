@@ -12,7 +12,7 @@ use super::choice::{Chance, Choice};
 pub(crate) enum Goods {
     /// Things, each with one holder: a transfer moves any of them on to the next party.
     Unique,
-    /// Units of one thing, from any party to any other.
+    /// Up to 20,000 units of one thing, from any party to any other.
     Quantity,
 }
 
@@ -157,9 +157,10 @@ impl Share {
                 let from = extent.choice.below(extent.parties, &mut self.chance);
                 let other = extent.choice.below(extent.parties - 1, &mut self.chance);
                 let to = other + u64::from(other >= from);
-                self.balances[from as usize] -= 1;
-                self.balances[to as usize] += 1;
-                Transfer::send(record_id, extent.asset(0), extent.party(from), extent.party(to), 1)
+                let units = 1 + self.chance.below(UNITS_MAX);
+                self.balances[from as usize] -= units as i64;
+                self.balances[to as usize] += units as i64;
+                Transfer::send(record_id, extent.asset(0), extent.party(from), extent.party(to), units.into())
             }
         }
     }
@@ -182,7 +183,9 @@ fn holder(extent: Extent, asset: u64, moves: u64) -> PartyId {
 }
 
 /// Units that each party has at first: none can run out.
-pub(crate) const ISSUED: u128 = 1_000_000_000_000;
+pub(crate) const ISSUED: u128 = 1_000_000_000_000_000_000;
+/// Units in a transfer. If all had the same, an entry would leave them out (decision 77).
+const UNITS_MAX: u64 = 20_000;
 
 // The kinds of ids.
 const PARTIES: u64 = 1;

@@ -140,7 +140,7 @@ fn of_compact(answers: &[CompactAnswer], fates: &[Fate]) -> Result<u64, Failure>
 fn of_json(answers: &BatchAnswer, fates: &[Fate]) -> Result<u64, Failure> {
     let told = answers.results.iter().map(|answer| match answer {
         ItemAnswer::Recorded(recorded) => Ok((recorded.height, recorded.repeated)),
-        ItemAnswer::Problem(problem) => Err(problem.detail.as_str()),
+        ItemAnswer::Problem(problem) => Err(problem.code.as_str()),
     });
     last_height(told, fates)
 }
@@ -164,9 +164,10 @@ fn last_height<'a>(
     told.zip(fates).try_fold(0, |last, (told, fate)| match (told, fate) {
         // A new one was there before if the client had to ask again.
         (Ok((height, _)), Fate::Recorded) | (Ok((height, true)), Fate::Repeated) => Ok(height.max(last)),
-        (Err(_), Fate::Rejected) => Ok(last),
+        (Err(why), Fate::Rejected(expected)) if why == expected.name() => Ok(last),
+        (Err(why), Fate::Rejected(_)) => Err(Failure::no(format!("a transfer was refused for a wrong reason: {why}"))),
         (Ok(_), Fate::Repeated) => Err(Failure::no("a transfer was recorded a second time")),
-        (Ok(_), Fate::Rejected) => Err(Failure::no("a transfer was recorded that the rules forbid")),
+        (Ok(_), Fate::Rejected(_)) => Err(Failure::no("a transfer was recorded that the rules forbid")),
         (Err(why), _) => Err(Failure::no(format!("a transfer that follows from those before it was refused: {why}"))),
     })
 }
@@ -178,11 +179,13 @@ mod tests {
     #[test]
     fn there_are_no_figures_when_a_transfer_meets_another_fate_than_its_own() {
         let check = |told| {
-            [Fate::Recorded, Fate::Repeated, Fate::Rejected].map(|fate| last_height([told].into_iter(), &[fate]).ok())
+            [Fate::Recorded, Fate::Repeated, Fate::Rejected(Rejection::NotTheOwner)]
+                .map(|fate| last_height([told].into_iter(), &[fate]).ok())
         };
         assert_eq!(check(Ok((7, false))), [Some(7), None, None]);
         assert_eq!(check(Ok((7, true))), [Some(7), Some(7), None]);
-        assert_eq!(check(Err("no")), [None, None, Some(0)]);
+        assert_eq!(check(Err("not_the_owner")), [None, None, Some(0)]);
+        assert_eq!(check(Err("unknown_asset")), [None, None, None]);
     }
 
     #[test]

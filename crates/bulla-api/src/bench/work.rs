@@ -1,7 +1,7 @@
 //! The work of a measurement: every caller moves things that no other caller moves, so it is known beforehand where
 //! everything is in the end.
 
-use bulla_ledger::{AssetId, ClassId, PartyId, RecordId, Transfer};
+use bulla_ledger::{AssetId, ClassId, PartyId, RecordId, Rejection, Transfer};
 use clap::ValueEnum;
 use uuid::Uuid;
 
@@ -103,7 +103,7 @@ impl Extent {
 pub(crate) enum Fate {
     Recorded,
     Repeated,
-    Rejected,
+    Rejected(Rejection),
 }
 
 /// The work of one caller, and what has become of it.
@@ -132,8 +132,11 @@ impl Share {
             (Some(last), lot) if lot < repeats => (last, Fate::Repeated),
             // A thing that was just given away, or more units than there are.
             (Some(last), lot) if lot < repeats + rejections => {
-                let quantity = if last.quantity_asset { ISSUED * ISSUED } else { 1 };
-                (Transfer { record_id, quantity, ..last }, Fate::Rejected)
+                let (quantity, why) = match last.quantity_asset {
+                    true => (ISSUED * ISSUED, Rejection::InsufficientQuantity),
+                    false => (1, Rejection::NotTheOwner),
+                };
+                (Transfer { record_id, quantity, ..last }, Fate::Rejected(why))
             }
             _ => {
                 let transfer = self.transfer(record_id);
@@ -217,9 +220,8 @@ mod tests {
         };
         let mut ledger = ReferenceLedger::new(1);
         let mut submit = |(transfer, fate): (Transfer, Fate)| match (ledger.submit(&transfer, None, 1_000), fate) {
-            (Outcome::Accepted(_), Fate::Recorded)
-            | (Outcome::AlreadyAccepted { .. }, Fate::Repeated)
-            | (Outcome::Rejected(_), Fate::Rejected) => {}
+            (Outcome::Accepted(_), Fate::Recorded) | (Outcome::AlreadyAccepted { .. }, Fate::Repeated) => {}
+            (Outcome::Rejected(why), Fate::Rejected(expected)) if why == expected => {}
             (outcome, _) => panic!("{transfer:?} is not {fate:?}: {outcome:?}"),
         };
         extent.furniture().for_each(|transfer| submit((transfer, Fate::Recorded)));

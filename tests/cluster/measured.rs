@@ -58,7 +58,7 @@ async fn an_only_server_comes_back_with_its_disk_alone() {
     let here = ProcessCluster::prepare(PROGRAM, 1).await;
     let arguments = "bench --nodes 1 --transfers 100 --batch 10 --assets 1024 --parties 100 --comeback";
     let words = here.succeed(&arguments.split(' ').collect::<Vec<_>>()).await;
-    assert!(words.contains("a server that was stopped has all") && !words.contains("empty disk"), "{words}");
+    assert!(words.contains("a server that was killed has all") && !words.contains("empty disk"), "{words}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,10 +1,11 @@
 //! How long a server takes to come back: with its disk, and without.
 
+use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bulla_client::ClusterView;
-use bulla_node::{BlockFiles, forget_pages};
+use bulla_node::forget_pages;
 use serde_json::{Value, json};
 
 use crate::cli::{Failure, progress_bar};
@@ -21,19 +22,20 @@ pub(crate) struct Comeback {
 }
 
 impl Comeback {
-    /// Stops a server and starts it again, then once more with an empty disk if the others can fill that.
+    /// Kills a server and starts it again, then once more with an empty disk if the others can fill that.
     ///
     /// # Errors
     /// When it does not come back.
     pub(crate) async fn of(cluster: &mut Cluster, at: usize) -> Result<Comeback, Failure> {
         let view = cluster.client()?.cluster().await?;
-        cluster.stop(at);
+        cluster.kill(at)?;
+        forget(cluster.data(at));
         let with_disk = start(cluster, at, view.sealed_height).await?;
         let mut without_disk = None;
         if cluster.len() >= 3 {
             cluster.stop(at);
             cluster.replace_disk(at)?;
-            (0..cluster.len()).filter(|other| *other != at).try_for_each(|other| forget_blocks(cluster.data(other)))?;
+            forget(cluster.directory());
             without_disk = Some(start(cluster, at, view.sealed_height).await?);
         }
         Ok(Comeback { leaves: view.recorded_size, with_disk, without_disk })
@@ -56,7 +58,7 @@ impl Comeback {
     /// As people read it, beside how many a second were recorded.
     pub(crate) fn words(&self, recorded_per_s: f64) -> String {
         let (leaves, started_s) = (self.leaves, self.with_disk.as_secs_f64());
-        let mut words = format!("a server that was stopped has all {leaves} records after {started_s:.1} s");
+        let mut words = format!("a server that was killed has all {leaves} records after {started_s:.1} s");
         words.extend(self.without_disk.map(|time| {
             let (seconds, times) = (time.as_secs_f64(), self.per_s(time) / recorded_per_s);
             format!("; with an empty disk after {seconds:.1} s, {times:.1} times as fast as they were recorded")
@@ -65,12 +67,12 @@ impl Comeback {
     }
 }
 
-/// Has a server read its blocks from the disk, as it must when they are old: the check of a run has brought them into memory.
-fn forget_blocks(data: &Path) -> Result<(), Failure> {
-    let files =
-        BlockFiles::open(data).map_err(|error| Failure::caused("cannot list the blocks of a server", &error))?;
-    (0..files.blocks()).for_each(|height| forget_pages(&files.path(height)));
-    Ok(())
+/// Has a file, or all within a directory, read from the disk, as when it is old or the machine was off. Only advice.
+fn forget(path: &Path) {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().for_each(|entry| forget(&entry.path())),
+        Err(_) => forget_pages(path),
+    }
 }
 
 /// Starts a server; says how long it took until it answered that it has this block sealed.

@@ -114,7 +114,7 @@ pub(crate) struct Bench {
     /// Fail when a server ever takes more memory than so many MiB
     #[arg(long, value_name = "MIB")]
     memory_max: Option<u64>,
-    /// Afterwards stop a server and start it again, then, of three or more, once more with an empty disk: how long until it has everything?
+    /// Afterwards kill a server and start it again, then, of three or more, once more with an empty disk: how long until it has everything?
     #[arg(long)]
     comeback: bool,
     /// Write a page with charts, too: transfers each second, and how long they took
@@ -128,7 +128,7 @@ pub(crate) struct Bench {
 impl Bench {
     pub(crate) async fn run(self, servers: &Servers, printer: &Printer) -> Result<Exit, Failure> {
         if self.comeback && self.embedded && self.nodes == 1 {
-            return Err(Failure::could_not("--comeback stops a process: leave out --embedded, or give more --nodes"));
+            return Err(Failure::could_not("--comeback kills a process: leave out --embedded, or give more --nodes"));
         }
         if self.gathered && self.batch != 1 {
             return Err(Failure::could_not("--gathered gathers single transfers: give --batch 1"));

@@ -51,13 +51,13 @@ impl Bench {
             urls.iter().map(|url| cluster.client_of(vec![url.clone()])).collect::<Result<_, _>>()?;
 
         let report = bench::measure(self.wanted(door), || cluster.client_of(urls.clone()), &each).await?;
+        let comeback = if self.comeback { Some(Comeback::of(cluster, cluster.len() - 1).await?) } else { None };
         let blocks = bench::check_files(cluster).await?;
         let checked = format!("all {blocks} blocks verify, and the servers agree");
         let (words, mut value) = self.tell(&report, &checked, Some(&limits))?;
         telling.say(&words);
         (value["servers"], value["blocks_verified"]) = (cluster.len().into(), blocks.into());
-        if self.comeback {
-            let comeback = Comeback::of(cluster, cluster.len() - 1).await?;
+        if let Some(comeback) = comeback {
             telling.say(&comeback.words(report.recorded_per_s()));
             value["comeback"] = comeback.to_json();
         }

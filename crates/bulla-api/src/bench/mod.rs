@@ -141,6 +141,7 @@ pub(crate) async fn measure(
     check::positions(extent, &done.shares, &watcher).await?;
     let blocks = check::alike(first_height..=done.last_height(), servers).await?;
     let measured = Measured::of(&done.in_bulk, &done.singles, &read, &sealed, load.began, wanted.step());
+    blocks.hold(extent.furniture().count() as u64 + measured.transfers())?;
     let embedded = matches!(wanted.door, Door::Embedded(_));
     let cost = before.and_then(|before| Cost::of([before, after?], embedded, &measured, blocks));
     Ok(Report { measured, cost, leaves })

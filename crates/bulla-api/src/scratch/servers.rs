@@ -33,7 +33,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Writes the configuration, in which `set` may change what it likes, makes the keys, and prepares the data directories; starts nothing.
-    pub(super) fn prepare(
+    pub(crate) fn prepare(
         directory: &Path,
         servers: usize,
         set: impl FnOnce(&mut ClusterConfig),

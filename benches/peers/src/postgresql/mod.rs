@@ -64,8 +64,8 @@ async fn measure(home: &Home<'_>, work: Work, seconds: u64) -> Result<Figures, F
     home.sql(include_str!("schema.sql")).await?;
     let script = home.directory.join("insert.sql");
     let insert = format!(
-        "insert into transfers (record_id, asset, from_party, to_party, quantity)
-         select gen_random_uuid(), random() * 10000, random() * 10000, random() * 10000, 1 from generate_series(1, {});",
+        "insert into transfers (asset, from_party, to_party, quantity)
+         select random() * 10000, random() * 10000, random() * 10000, 1 from generate_series(1, {});",
         work.batch
     );
     fs::write(&script, insert.replace('\n', " ")).map_err(because("cannot write a script for pgbench"))?;

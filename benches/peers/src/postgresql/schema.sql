@@ -1,8 +1,11 @@
+-- Ids are counted up, as those that bulla is sent: random ones would change another page of their index each.
+create sequence record_ids cache 1000;
+
 -- Transfers that nobody changes unnoticed, as a company would keep them: each statement's rows go into a chain of hashes.
 -- A trigger for each row took two to three times as long.
 create table transfers (
     number bigint generated always as identity primary key,
-    record_id uuid not null unique,
+    record_id uuid not null unique default lpad(to_hex(nextval('record_ids')), 32, '0')::uuid,
     asset bigint not null,
     from_party bigint not null,
     to_party bigint not null,

@@ -1,7 +1,7 @@
 //! Is bulla as much faster than others as it must be? Both do the same work on the same machine, in turn.
 //!
 //! ```text
-//!  rows: a work, a peer, a target ──▶ turns: the peer, bulla, the next peer ... and again ──▶ ratios ──▶ met or missed
+//!  rows: a work, a peer, a target ──▶ turns: the peer, bulla, the next peer ... and back ──▶ ratios ──▶ met or missed
 //! ```
 
 mod bounds;

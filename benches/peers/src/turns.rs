@@ -40,6 +40,8 @@ impl Turns {
                     }
                 }
             }
+            // So that nobody is always the one who comes behind another.
+            turns.0.reverse();
         }
         turns
     }

@@ -23,7 +23,7 @@ pub(crate) enum Question {
     Holder,
     /// The newest page of the history of that.
     History,
-    /// The receipt of any transfer that is sealed, which the reader verifies. Readers begin when there is one.
+    /// The receipt of the first transfer of any request that is sealed, which the reader verifies. Readers begin when there is one.
     Receipt,
     /// The proof of who has it, which the reader verifies.
     Proof,

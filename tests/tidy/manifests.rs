@@ -24,7 +24,7 @@ const ARROWS: [(&str, &[&str]); 7] = [
 ];
 
 /// The libraries that say what a crate is about, and who owns each of them.
-const OWNERS: [(&str, &[&str]); 43] = [
+const OWNERS: [(&str, &[&str]); 40] = [
     ("axum", &["bulla-api"]),
     ("bincode", &["bulla-consensus"]),
     ("clap", &["bulla-api"]),
@@ -44,9 +44,6 @@ const OWNERS: [(&str, &[&str]); 43] = [
     ("metrics-exporter-prometheus", &["bulla-api"]),
     ("mimalloc", &["bulla-api"]),
     ("openraft", &["bulla-consensus"]),
-    ("openraft-macros", &["bulla-consensus"]),
-    ("openraft-rt", &["bulla-consensus"]),
-    ("openraft-rt-tokio", &["bulla-consensus"]),
     ("rcgen", &["bulla-api"]),
     ("redb", &["bulla-storage"]),
     ("reqwest", &["bulla-client"]),

@@ -38,7 +38,7 @@ impl Program {
     /// What to do when it is not found.
     fn advice(self) -> &'static str {
         match self {
-            Program::Bulla => "run `cargo build --release --bin bulla`, or name it with --bulla FILE",
+            Program::Bulla => "run `cargo build --profile dist --bin bulla`, or name it with --bulla FILE",
             Program::Tigerbeetle => "name it with --peer tigerbeetle=FILE",
             Program::Etcd => "install it (Debian: etcd-server), or name it with --peer etcd=FILE",
             Program::Immudb => "name it with --peer immudb=FILE",

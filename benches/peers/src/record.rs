@@ -31,7 +31,11 @@ impl Record {
         if !git(&["status", "--porcelain", "--untracked-files=no"]).await?.is_empty() {
             return Err(Failure("a record is of a commit: commit what you have changed first".to_owned()));
         }
-        check_built(&programs.path(Program::Bulla)?)?;
+        let program = programs.path(Program::Bulla)?;
+        if program.parent().is_some_and(|directory| directory.ends_with("release")) {
+            return Err(Failure("a record is of the dist profile: build and run with `--profile dist`".to_owned()));
+        }
+        check_built(&program)?;
         let commit = git(&["show", "--no-patch", "--format=%cs-%h", "HEAD"]).await?;
         Ok(Record { commit, guided, versions: programs.versions().await })
     }

@@ -17,7 +17,7 @@ use crate::ClientError;
 pub(crate) fn trusting_this_machine(timeout: Duration, urls: &[&str]) -> ClientBuilder {
     // They are read from many files, which nobody should wait for in vain.
     let is_needed = urls.iter().any(|url| url.starts_with("https:"));
-    let provider = Arc::new(ring::default_provider());
+    let provider = provider();
     match is_needed.then(|| Verifier::new(provider)) {
         Some(Ok(verifier)) => {
             let verified = config().dangerous().with_custom_certificate_verifier(Arc::new(verifier));
@@ -47,11 +47,16 @@ pub(crate) fn authorities(pem: &str) -> Result<RootCertStore, ClientError> {
 }
 
 fn config() -> rustls::ConfigBuilder<ClientConfig, rustls::WantsVerifier> {
-    ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .expect("ring speaks TLS 1.2 and 1.3")
 }
 
 fn begin(timeout: Duration, tls: ClientConfig) -> ClientBuilder {
     reqwest::Client::builder().timeout(timeout).tls_backend_preconfigured(tls)
+}
+
+#[allow(deprecated, reason = "ring has no post-quantum key exchange, and builds much faster than aws-lc")]
+fn provider() -> Arc<rustls::crypto::CryptoProvider> {
+    Arc::new(ring::default_provider())
 }

@@ -124,8 +124,14 @@ impl Consensus {
             log.commit_all();
         }
         let workers = settings.workers.clone();
-        let (machine, closed) =
-            StateMachine::open(store.clone(), progress.clone(), events.clone(), quarantine.clone(), workers.clone())?;
+        let (machine, closed) = StateMachine::open(
+            store.clone(),
+            log.clone(),
+            progress.clone(),
+            events.clone(),
+            quarantine.clone(),
+            workers.clone(),
+        )?;
         let heard = Arc::new(Heard::new(settings.node_id, settings.clock.clone()));
         let piggyback = Arc::new(Piggyback::new(settings.linger_max()));
         let network = Network {

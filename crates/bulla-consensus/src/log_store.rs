@@ -21,7 +21,7 @@ use crate::command;
 use crate::pace::Pace;
 use crate::planted::Bug;
 use crate::quarantine::QuarantineDoor;
-use crate::types::{Entry, LogId, Payload, TypeConfig, Vote};
+use crate::types::{Command, Entry, LogId, Payload, TypeConfig, Vote};
 use crate::unwritten::Unwritten;
 use crate::wire::{self, WireLogId, WireVote};
 use crate::workers::{Worker, Workers};
@@ -212,6 +212,17 @@ impl LogStore {
         LogTail { shared: self.shared.clone(), writer: self.writer.downgrade() }
     }
 
+    /// The command of a committed entry that is not applied yet, and so not purged.
+    pub(crate) fn command(&self, log_id: LogId) -> io::Result<Command> {
+        match self.read(log_id.index..=log_id.index, usize::MAX)?.pop() {
+            Some(Entry { log_id: found, payload: Payload::Normal(command) }) if found == log_id => Ok(command),
+            _ => Err(io::Error::other(format!(
+                "log entry {} is missing; restore this node from its peers",
+                log_id.index
+            ))),
+        }
+    }
+
     fn queue(&self, operation: LogOp, bytes: usize, done: Done) -> io::Result<()> {
         let task = Task { operation, bytes, done };
         let (can_wait, mut patient) = (task.can_wait(), self.shared.patient());
@@ -381,7 +392,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
         self.read(start..end, self.shared.read_bytes_max)
     }
 
-    /// What is to be applied, read as it is applied: how far apply is behind must not decide how much stands in memory.
+    /// The entries to apply, with [`Command::DEFERRED`] for their commands. openraft collects this stream, and reads ahead of
+    /// the state machine by a count of entries, so the commands themselves would take memory without a bound.
     async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = Result<Entry, io::Error>> + Send
     where
         RB: RangeBounds<u64> + Clone + Debug + Send,
@@ -395,7 +407,11 @@ impl RaftLogReader<TypeConfig> for LogStore {
                 Some((entries, last + 1))
             }))
         });
-        pieces.map_ok(|entries| stream::iter(entries.into_iter().map(Ok))).try_flatten()
+        let deferred = |entry: Entry| match entry.payload {
+            Payload::Normal(_) => Ok(Entry { log_id: entry.log_id, payload: Payload::Normal(Command::DEFERRED) }),
+            _ => Ok(entry),
+        };
+        pieces.map_ok(move |entries| stream::iter(entries.into_iter().map(deferred))).try_flatten()
     }
 }
 

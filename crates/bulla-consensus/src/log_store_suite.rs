@@ -95,23 +95,19 @@ async fn a_read_for_a_peer_stops_at_its_byte_limit_and_brings_at_least_one_entry
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn entries_to_apply_are_read_as_they_are_applied_and_not_all_at_once() {
+async fn entries_that_wait_to_be_applied_keep_no_command_in_memory() {
     let directory = TempDir::new().unwrap();
     let identity = new_identity(&directory);
     let store = Arc::new(Store::open(directory.path(), &identity, StoreOptions::default()).unwrap());
     let (mut log, _writer) = LogStore::open(store.clone(), 5_000, door(store), &Workers::default()).unwrap();
     append(&mut log, (0..10).map(|index| command_entry(1, index, 2_000))).await;
-    let indexes = |entries: Vec<io::Result<Entry>>| -> Vec<u64> {
-        entries.into_iter().map(|entry| entry.unwrap().log_id.index).collect()
-    };
-    assert_eq!(indexes(log.entries_stream(1..9).await.collect().await), [1, 2, 3, 4, 5, 6, 7, 8]);
-
-    let mut reader = log.clone();
-    let mut entries = Box::pin(reader.entries_stream(0..10).await);
-    assert_eq!(entries.next().await.unwrap().unwrap().log_id.index, 0);
-    // Only what has not been read yet can still be taken away.
-    log.truncate_after(Some(wire::log_id(1, 4))).await.unwrap();
-    assert_eq!(indexes(entries.collect().await), [1, 2, 3, 4]);
+    let waiting: Vec<Entry> = log.entries_stream(1..9).await.map(Result::unwrap).collect().await;
+    assert_eq!(waiting, (1..9).map(|index| command_entry(1, index, 0)).collect::<Vec<_>>());
+    for Entry { log_id, .. } in waiting {
+        assert_eq!(Payload::Normal(log.command(log_id).unwrap()), command_entry(1, log_id.index, 2_000).payload);
+    }
+    assert!(log.command(wire::log_id(2, 3)).is_err(), "another term");
+    assert!(log.command(wire::log_id(1, 10)).is_err(), "past the end");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,7 +9,9 @@ use bincode::{Decode, Encode};
 use bulla_sealing::ConfigLeaf;
 use bulla_storage::QuarantineReason;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
+use openraft::raft::{
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest, VoteResponse,
+};
 
 use crate::envelope::ENVELOPE_BYTES;
 use crate::health::About;
@@ -266,7 +268,7 @@ impl Request {
         Request::Vote {
             vote: (&rpc.vote).into(),
             last_log_id: rpc.last_log_id.as_ref().map(WireLogId::from),
-            leadership_transfer: rpc.leadership_transfer,
+            leadership_transfer: rpc.leadership_transfer_from.is_some(),
             pre,
         }
     }
@@ -301,26 +303,34 @@ impl Reply {
     }
 }
 
-impl From<AppendEntriesResponse<TypeConfig>> for AppendReply {
-    fn from(response: AppendEntriesResponse<TypeConfig>) -> Self {
-        match response {
-            AppendEntriesResponse::Success => AppendReply::Success,
-            AppendEntriesResponse::PartialSuccess(log_id) => {
-                AppendReply::PartialSuccess(log_id.as_ref().map(WireLogId::from))
-            }
-            AppendEntriesResponse::Conflict => AppendReply::Conflict,
-            AppendEntriesResponse::HigherVote(vote) => AppendReply::HigherVote((&vote).into()),
+impl From<AppendResult<TypeConfig>> for AppendReply {
+    /// A follower takes all entries of a request or none. The conflict hint is dropped: the peer protocol has no field for it.
+    fn from(result: AppendResult<TypeConfig>) -> Self {
+        match result {
+            Ok(_last) => AppendReply::Success,
+            Err(AppendError::Conflict { log_id: _, hint: _ }) => AppendReply::Conflict,
+            Err(AppendError::HigherVote(vote)) => AppendReply::HigherVote((&vote).into()),
         }
     }
 }
 
-impl From<AppendReply> for AppendEntriesResponse<TypeConfig> {
-    fn from(reply: AppendReply) -> Self {
-        match reply {
-            AppendReply::Success => AppendEntriesResponse::Success,
-            AppendReply::PartialSuccess(log_id) => AppendEntriesResponse::PartialSuccess(log_id.map(LogId::from)),
-            AppendReply::Conflict => AppendEntriesResponse::Conflict,
-            AppendReply::HigherVote(vote) => AppendEntriesResponse::HigherVote(vote.into()),
+impl AppendReply {
+    /// What this reply to `request` means to openraft.
+    pub(crate) fn result(
+        self,
+        request: &AppendEntriesRequest<TypeConfig>,
+    ) -> Result<AppendResult<TypeConfig>, WireError> {
+        let prev = request.prev_log_id;
+        let last = request.entries.last().map(|entry| entry.log_id).or(prev);
+        let misfit = || WireError::new("append reply", "it does not fit the request");
+        match self {
+            AppendReply::Success => Ok(Ok(last)),
+            AppendReply::PartialSuccess(matched) => {
+                let matched = matched.map(LogId::from);
+                (prev..=last).contains(&matched).then_some(Ok(matched)).ok_or_else(misfit)
+            }
+            AppendReply::Conflict => Ok(Err(AppendError::Conflict { log_id: prev.ok_or_else(misfit)?, hint: None })),
+            AppendReply::HigherVote(vote) => Ok(Err(AppendError::HigherVote(vote.into()))),
         }
     }
 }

@@ -8,7 +8,7 @@ use std::{env, fs};
 use bincode::{Decode, Encode};
 use bulla_ledger::{PartyId, RecordId, Transfer};
 use bulla_storage::{Batch, Incarnation, Item};
-use openraft::raft::AppendEntriesRequest;
+use openraft::raft::{AppendEntriesRequest, AppendError};
 
 use crate::admission::{Admission, Memory};
 use crate::answer_wire::WireAnswer;
@@ -187,6 +187,25 @@ fn whatever_a_server_says_of_itself_is_heard_as_it_was_said() {
         let (_, rest) = message::read_reply(&message::reply(&Reply::Append(AppendReply::Success), word)).unwrap();
         assert_eq!(message::word(&rest), Some(word));
     }
+}
+
+#[test]
+fn an_append_reply_acknowledges_only_what_its_request_sent() {
+    let id = |index| wire::log_id(7, index);
+    let request = |prev_log_id, indexes: &[u64]| AppendEntriesRequest {
+        vote: Vote::new_committed(7, 2),
+        prev_log_id,
+        entries: indexes.iter().map(|index| Entry { log_id: id(*index), payload: Payload::Blank }).collect(),
+        leader_commit: None,
+    };
+    let (two, heartbeat) = (request(Some(id(42)), &[43, 44]), request(Some(id(42)), &[]));
+    let partial = |index| AppendReply::PartialSuccess(Some((&id(index)).into()));
+    assert_eq!(AppendReply::Success.result(&two).unwrap(), Ok(Some(id(44))));
+    assert_eq!(AppendReply::Success.result(&heartbeat).unwrap(), Ok(Some(id(42))));
+    assert_eq!(partial(43).result(&two).unwrap(), Ok(Some(id(43))));
+    assert_eq!(AppendReply::Conflict.result(&two).unwrap(), Err(AppendError::Conflict { log_id: id(42), hint: None }));
+    assert!(partial(45).result(&two).is_err() && partial(41).result(&two).is_err());
+    assert!(AppendReply::Conflict.result(&request(None, &[0])).is_err());
 }
 
 #[test]

@@ -11,8 +11,8 @@ use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError
 use openraft::impls::EmptyNode;
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::{RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 
@@ -114,12 +114,12 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Answered<AppendEntriesResponse<TypeConfig>> {
+    ) -> Answered<AppendResult<TypeConfig>> {
         let request = message::append(&rpc);
         // Raft allows the time between two heartbeats. What takes longer to arrive would be sent again and again.
         let limit = option.hard_ttl() + BYTE_TIME_MAX * u32::try_from(request.len()).unwrap_or(u32::MAX);
         match self.call(RPCTypes::AppendEntries, self.lane, request, limit).await? {
-            Reply::Append(reply) => Ok(reply.into()),
+            Reply::Append(reply) => reply.result(&rpc).map_err(|error| RPCError::Network(NetworkError::new(&error))),
             other => self.unexpected(&other),
         }
     }
@@ -128,7 +128,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &'s mut self,
         appends: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Answered<BoxStream<'s, Answered<StreamAppendResult<TypeConfig>>>>>
+    ) -> BoxFuture<'s, Answered<BoxStream<'s, Answered<AppendResult<TypeConfig>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {

@@ -17,7 +17,7 @@ use crate::heal::told;
 use crate::message::{self, Part, Reply, Request};
 use crate::submit_error::SubmitError;
 use crate::transport::{Lane, NodeId, PeerHandler};
-use crate::types::{Command, LogId, Snapshot, SnapshotManifest, SnapshotMeta};
+use crate::types::{Command, LogId, Snapshot, SnapshotManifest, SnapshotMeta, TypeConfig};
 use crate::wire;
 
 impl PeerHandler for Consensus {
@@ -58,8 +58,13 @@ impl Consensus {
                 Reply::Append(raft.append_entries(rpc).await.map_err(told)?.into())
             }
             Request::Vote { vote, last_log_id, leadership_transfer, pre } => {
-                let mut rpc = VoteRequest::new(vote.into(), last_log_id.map(LogId::from));
-                rpc.leadership_transfer = leadership_transfer;
+                let mut rpc = VoteRequest::<TypeConfig>::new(vote.into(), last_log_id.map(LogId::from));
+                if leadership_transfer {
+                    // The message does not name the leader that asked for the election: it is that of the term before.
+                    let followed = raft.with_raft_state(|state| *state.vote_ref()).await.map_err(told)?;
+                    let is_term_before = rpc.vote.leader_id.term.checked_sub(1) == Some(followed.leader_id.term);
+                    rpc.leadership_transfer_from = (followed.committed && is_term_before).then_some(followed);
+                }
                 let response = if pre { raft.pre_vote(rpc).await } else { raft.vote(rpc).await };
                 Reply::vote(&response.map_err(told)?)
             }

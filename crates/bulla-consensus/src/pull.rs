@@ -43,10 +43,8 @@ impl Engine {
         // openraft leaves a snapshot out only if it knows that its last entry is committed, and a new leader that has heard no
         // answer has not told it so. It would go back to the snapshot from later entries of the same leader.
         let leader_commit = snapshot.meta.last_log_id;
-        let heartbeat = || {
-            self.raft.append_entries(AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit })
-        };
-        heartbeat().await.map_err(stopped)?;
+        let heartbeat = AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit };
+        self.raft.append_entries(heartbeat).await.map(drop).map_err(stopped)?;
         let is_needed = self.raft.with_raft_state(move |state| state.local_committed() < leader_commit.as_ref());
         if is_needed.await.map_err(stopped)? {
             if let Some(last_covered) = leader_commit {
@@ -57,8 +55,6 @@ impl Engine {
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
         // Raft may have heard of another leader, or been sent the entries meanwhile, and have none of it.
         self.end_rehearsal().await?;
-        // The leader takes the answer to mean that they are on the disk, and this waits until they are.
-        heartbeat().await.map_err(stopped)?;
         installed.map_err(stopped)
     }
 

@@ -37,7 +37,8 @@ async fn small_blocks_come_in_one_run_and_cost_one_fsync_each() {
     let server = Emptied::new().await;
     let before = server.store.ledger().fsyncs();
     let sender = server.refill(1, |_, _| false).await.expect("all come");
-    assert_eq!((sender.answered.load(Relaxed), server.store.ledger().fsyncs() - before), (1, BLOCKS));
+    // One more is redb's, when its new file first grows.
+    assert_eq!((sender.answered.load(Relaxed), server.store.ledger().fsyncs() - before), (1, BLOCKS + 1));
 }
 
 #[tokio::test(start_paused = true)]

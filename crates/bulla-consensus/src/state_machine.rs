@@ -16,6 +16,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 
 use crate::command::{self, Content};
 use crate::event::Event;
+use crate::log_store::LogStore;
 use crate::planted::Bug;
 use crate::quarantine::QuarantineDoor;
 use crate::replay::ReplayFrom;
@@ -61,6 +62,7 @@ impl Progress {
 /// The replicated ledger as openraft drives it.
 pub(crate) struct StateMachine {
     store: Arc<Store>,
+    log: LogStore,
     last_applied: Option<LogId>,
     membership: StoredMembership,
     closed: mpsc::UnboundedSender<Arc<ClosedTable>>,
@@ -74,6 +76,7 @@ impl StateMachine {
     /// The state machine as the store has it, and the closed tables that it will hand out to be stored.
     pub(crate) fn open(
         store: Arc<Store>,
+        log: LogStore,
         progress: watch::Sender<Progress>,
         events: broadcast::Sender<Event>,
         quarantine: QuarantineDoor,
@@ -83,6 +86,7 @@ impl StateMachine {
         let (closed, to_store) = mpsc::unbounded_channel();
         let machine = StateMachine {
             store,
+            log,
             last_applied: replay_from.last_applied,
             membership: replay_from.membership,
             closed,
@@ -259,11 +263,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         while let Some(next) = entries.next().await {
             let (entry, responder) = next?;
             self.wait_for_the_disk().await?;
-            let response = match &entry.payload {
+            let response = match entry.payload {
                 Payload::Blank => Response::Nothing,
-                Payload::Normal(command) => or_stop(entry.log_id, || self.apply_command(entry.log_id, command))?,
+                Payload::Normal(command) => {
+                    let command = if command == Command::DEFERRED { self.log.command(entry.log_id)? } else { command };
+                    or_stop(entry.log_id, || self.apply_command(entry.log_id, &command))?
+                }
                 Payload::Membership(membership) => {
-                    self.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
+                    self.membership = StoredMembership::new(Some(entry.log_id), membership);
                     Response::Nothing
                 }
             };
@@ -346,7 +353,8 @@ mod tests {
         let store = Arc::new(Store::open(directory.path(), &identity, StoreOptions::default()).unwrap());
         let door = crate::log_store_suite::door(store.clone());
         let (progress, events) = (watch::Sender::new(Progress::default()), broadcast::Sender::new(16));
-        StateMachine::open(store, progress, events, door, Workers::default()).unwrap()
+        let (log, _writer) = LogStore::open(store.clone(), usize::MAX, door.clone(), &Workers::default()).unwrap();
+        StateMachine::open(store, log, progress, events, door, Workers::default()).unwrap()
     }
 
     /// The entries that close the first tables, one after another.
@@ -357,8 +365,8 @@ mod tests {
         }))
     }
 
-    #[test]
-    fn applying_waits_for_a_disk_that_does_not_keep_up() {
+    #[tokio::test]
+    async fn applying_waits_for_a_disk_that_does_not_keep_up() {
         let directory = TempDir::new().unwrap();
         let (mut machine, mut closed) = machine(&directory);
         let (store, progress) = (machine.store.clone(), machine.progress.clone());
@@ -374,8 +382,8 @@ mod tests {
         assert!(stored >= 20 - UNSTORED_TABLES_MAX - 1, "only {stored} tables were waited for");
     }
 
-    #[test]
-    fn applying_fails_once_nobody_stores_tables_any_more() {
+    #[tokio::test]
+    async fn applying_fails_once_nobody_stores_tables_any_more() {
         let directory = TempDir::new().unwrap();
         let (mut machine, closed) = machine(&directory);
         let mut applied = Box::pin(machine.apply(closes(20)));
@@ -384,8 +392,8 @@ mod tests {
         assert!(applied.now_or_never().unwrap().is_err());
     }
 
-    #[test]
-    fn a_follower_that_is_far_behind_stops_without_catching_up_first() {
+    #[tokio::test]
+    async fn a_follower_that_is_far_behind_stops_without_catching_up_first() {
         let directory = TempDir::new().unwrap();
         let (mut machine, _closed) = machine(&directory);
         let door = machine.quarantine.clone();
@@ -396,8 +404,8 @@ mod tests {
         assert!(applied.now_or_never().expect("it waits no more").is_err());
     }
 
-    #[test]
-    fn what_was_said_to_be_stored_is_never_taken_back() {
+    #[tokio::test]
+    async fn what_was_said_to_be_stored_is_never_taken_back() {
         let directory = TempDir::new().unwrap();
         let (machine, _closed) = machine(&directory);
         // The storing thread is heard before the ledger is asked, or after: both happen.

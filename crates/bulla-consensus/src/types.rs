@@ -29,6 +29,11 @@ openraft::declare_raft_types!(
 #[derive(Clone, PartialEq, Eq)]
 pub struct Command(pub Bytes);
 
+impl Command {
+    /// Stands in for a command that is read from the log when it is applied. No real command is empty.
+    pub(crate) const DEFERRED: Command = Command(Bytes::new());
+}
+
 impl fmt::Debug for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -56,7 +61,7 @@ pub struct SnapshotManifest {
 pub(crate) type LogId = openraft::alias::LogIdOf<TypeConfig>;
 pub(crate) type Vote = openraft::alias::VoteOf<TypeConfig>;
 pub(crate) type Entry = openraft::alias::EntryOf<TypeConfig>;
-pub(crate) type Payload = openraft::EntryPayload<Command, NodeId, EmptyNode>;
+pub(crate) type Payload = openraft::EntryPayload<Command, Membership>;
 pub(crate) type Membership = openraft::Membership<NodeId, EmptyNode>;
 pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;

@@ -10,8 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 pub use redb::StorageBackend;
 use redb::backends::FileBackend;
-use rustix::fs::{Advice, AtFlags, CWD, StatxFlags, fadvise, statvfs, statx};
-use rustix::io::Errno;
+use rustix::fs::statvfs;
 
 use crate::error::{StorageError, is_full};
 use crate::shred::blank;
@@ -363,13 +362,23 @@ impl Disk for SystemDisk {
     }
 
     /// The standard library asks for it only where it is built with glibc.
+    #[cfg(target_os = "linux")]
     fn birth(&self, path: &Path) -> io::Result<Option<i128>> {
+        use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
+
         let found = match statx(CWD, path, AtFlags::empty(), StatxFlags::BTIME) {
-            Err(Errno::NOSYS) => return Ok(None),
+            Err(rustix::io::Errno::NOSYS) => return Ok(None),
             found => found?,
         };
         let ns = i128::from(found.stx_btime.tv_sec) * 1_000_000_000 + i128::from(found.stx_btime.tv_nsec);
         Ok(StatxFlags::from_bits_retain(found.stx_mask).contains(StatxFlags::BTIME).then_some(ns))
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    fn birth(&self, path: &Path) -> io::Result<Option<i128>> {
+        let since_1970 =
+            fs::metadata(path)?.created().ok().and_then(|at| at.duration_since(std::time::UNIX_EPOCH).ok());
+        Ok(since_1970.map(|since| since.as_nanos().cast_signed()))
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<PathBuf>> {
@@ -408,8 +417,15 @@ impl Disk for SystemDisk {
         File::open(path)?.sync_all()
     }
 
+    #[cfg(target_os = "linux")]
     fn drop_cached(&self, path: &Path) -> io::Result<()> {
-        Ok(fadvise(File::open(path)?, 0, None, Advice::DontNeed)?)
+        Ok(rustix::fs::fadvise(File::open(path)?, 0, None, rustix::fs::Advice::DontNeed)?)
+    }
+
+    /// There is no `posix_fadvise` on macOS, so a scrub may read a file from the page cache there.
+    #[cfg(not(target_os = "linux"))]
+    fn drop_cached(&self, path: &Path) -> io::Result<()> {
+        File::open(path).map(drop)
     }
 
     fn free_bytes(&self, path: &Path) -> io::Result<u64> {

@@ -10,7 +10,7 @@
 //!  64 │ slot 0, 128 bytes, its commit id u64 at 104, XXH3-128 of the rest at 112 (little-endian)
 //! 192 │ slot 1
 //! ```
-//! The source is `header.rs` of redb 4.5.0, the one release that is used. Without bit 2 redb takes the slot with the
+//! The source is `header.rs` of redb 4.6.0, the one release that is used. Without bit 2 redb takes the slot with the
 //! higher id if the checksums of that slot and of every page below it are right, else the other.
 
 use twox_hash::XxHash3_128;

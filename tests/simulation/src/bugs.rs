@@ -25,7 +25,7 @@ pub struct Planted {
 /// All of them.
 pub const PLANTED: [Planted; 18] = [
     code("entries", "log entries are acknowledged before they are durable", 206, "durable", Bug::EntriesNotDurable),
-    code("vote", "a vote is given and not written down", 13, "one leader", Bug::VoteNotWritten),
+    code("vote", "a vote is given and not written down", 89, "one leader", Bug::VoteNotWritten),
     code("no-guard", "a root is signed without the guard", 1, "signed once", Bug::GuardLeftOut),
     code("unstored", "a table is attested to before it is stored", 4, "sealed by all", Bug::AttestsUnstored),
     code("no-fence", "a server that has forgotten something votes and counts", 12, "one history", Bug::FenceOpen),

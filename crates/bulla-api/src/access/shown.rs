@@ -42,6 +42,7 @@ impl FromFiles for Shown {
         let chain = chain.map_err(no_pem(certificate))?;
         let end = chain.first().and_then(end_of);
         let private = PrivateKeyDer::from_pem_slice(read_private(key, ADVICE)?.as_bytes()).map_err(no_pem(key))?;
+        #[allow(deprecated, reason = "ring has no post-quantum key exchange, and builds much faster than aws-lc")]
         let mut config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()
             .expect("ring speaks TLS 1.2 and 1.3")

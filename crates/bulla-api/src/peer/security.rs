@@ -88,6 +88,7 @@ impl PeerTls {
         let mut authorities = RootCertStore::empty();
         authorities.add(authority).map_err(PeerTlsError::Unusable)?;
         let authorities = Arc::new(authorities);
+        #[allow(deprecated, reason = "ring has no post-quantum key exchange, and builds much faster than aws-lc")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let verifier = WebPkiServerVerifier::builder_with_provider(authorities.clone(), provider.clone())
             .build()

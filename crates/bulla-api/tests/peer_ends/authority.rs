@@ -66,6 +66,7 @@ impl Authority {
     ) -> Raw<impl AsyncRead + AsyncWrite + Unpin> {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(self.certificate.as_bytes()).unwrap()).unwrap();
+        #[allow(deprecated, reason = "ring has no post-quantum key exchange, and builds much faster than aws-lc")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let client = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])

@@ -1,15 +1,18 @@
-//! The pages that a database no longer speaks of are overwritten in its file, while others go on writing.
+//! Overwrites the free pages of a redb file with zeros while others go on writing.
 //!
-//! redb never changes a page in its place, and what stood in one that is free stays until it is used again. It does not tell
-//! which those are. So its last commit is opened a second time and checked whole, which reads every page that it needs:
+//! redb never changes a page in place, and a free page keeps its bytes until it is reused. redb does not say which pages are
+//! free, so they are inferred from its last commit, and the inference is tested before anything is written:
 //!
 //! ```text
-//!   in use:  read by that check, or written since just before that commit          all others: zeros
+//!   1. check    verify every checksum of the commit; pages read, or written since, are in use
+//!   2. verify   open the commit to the end through a view in which all other pages are zeros
+//!   3. write    overwrite those pages in the file
 //! ```
 //!
-//! A check that fails overwrites nothing. Decision 69 says why the free pages are not used up by rows instead.
+//! Any outcome of 1 or 2 other than the expected one overwrites nothing.
 
 use std::io;
+use std::sync::{Arc, Mutex};
 
 use redb::{Builder, DatabaseError, ReadTransaction, ReadableDatabase, StorageBackend};
 
@@ -23,7 +26,7 @@ use crate::overlay::{BESIDE_CACHE_BYTES, Overlay};
 /// The free pages of one commit, still to be found.
 pub(crate) struct FreePages {
     watch: Watch,
-    commit: Checked,
+    commit: Commit,
     /// Keeps the pages of that commit from being used again.
     pages_stay: ReadTransaction,
 }
@@ -36,7 +39,7 @@ impl FreePages {
         let pages_stay = database.begin_read().map_err(StorageError::database(path))?;
         // After a commit redb may change its own lists once more, which only the next one makes durable.
         Transaction::begin(database, path)?.commit()?;
-        let commit = Checked::last_of(&database.file).map_err(StorageError::io("read", path))?;
+        let commit = Commit::last_of(&database.file).map_err(StorageError::io("read", path))?;
         Ok(Some(Self { watch, commit, pages_stay }))
     }
 
@@ -45,13 +48,24 @@ impl FreePages {
     pub(crate) fn overwrite(
         self,
         path: &DiskPath,
-        mut commit: impl FnMut() -> Result<(), StorageError>,
+        commit: impl FnMut() -> Result<(), StorageError>,
     ) -> Result<(), StorageError> {
         self.commit.check(path)?;
+        self.overwrite_unread(path, commit)
+    }
+
+    /// Overwrites the pages that the check did not read, if the commit is whole without them.
+    fn overwrite_unread(
+        self,
+        path: &DiskPath,
+        mut commit: impl FnMut() -> Result<(), StorageError>,
+    ) -> Result<(), StorageError> {
+        let free: Arc<[u64]> = self.watch.not_in_use().into();
+        self.commit.verify_without(free.clone(), path)?;
         drop(self.pages_stay);
         let mut written = 0;
-        for at in self.watch.not_in_use() {
-            written += usize::from(self.watch.blank_unless_in_use(at).map_err(StorageError::io("write", path))?);
+        for at in free.iter() {
+            written += usize::from(self.watch.blank_unless_in_use(*at).map_err(StorageError::io("write", path))?);
             if written == PAGES_AT_ONCE {
                 commit()?;
                 written = 0;
@@ -61,63 +75,119 @@ impl FreePages {
     }
 }
 
-/// A commit of a file that is watched: what is read of it is in use.
-#[derive(Debug)]
-struct Checked {
-    file: Overlay,
-    watched: WatchedFile,
+/// One commit of a watched file: its length and first page are kept, so that no later commit is seen.
+#[derive(Debug, Clone)]
+struct Commit {
+    file: WatchedFile,
+    bytes: u64,
+    first_page: Arc<[u8; PAGE]>,
 }
 
-impl Checked {
-    /// The first page is kept as it is now, so that no later commit is seen.
-    fn last_of(watched: &WatchedFile) -> io::Result<Self> {
-        let (file, mut first) = (Overlay::over(watched.clone())?, [0; PAGE]);
-        file.read(0, &mut first)?;
-        file.write(0, &first)?;
-        Ok(Self { file, watched: watched.clone() })
+impl Commit {
+    fn last_of(file: &WatchedFile) -> io::Result<Self> {
+        let mut first_page = [0; PAGE];
+        file.read(0, &mut first_page)?;
+        Ok(Self { file: file.clone(), bytes: file.len()?, first_page: Arc::new(first_page) })
     }
 
-    /// Holds every page against its checksum. The repair that would follow, and read them all again, is broken off.
-    fn check(self, path: &DiskPath) -> Result<(), StorageError> {
-        let mut builder = Builder::new();
-        builder.set_cache_size(BESIDE_CACHE_BYTES).set_check_integrity_on_open(true).set_repair_callback(|repair| {
-            if repair.progress() >= ALL_CHECKED {
-                repair.abort();
+    /// Verifies every checksum, and marks the pages read as in use. The repair that would follow is aborted.
+    fn check(&self, path: &DiskPath) -> Result<(), StorageError> {
+        let view = View { commit: self.clone(), zeroed: None };
+        match contain(path, || Ok(view.open(Some(CHECKSUMS_VERIFIED))))? {
+            (Err(DatabaseError::RepairAborted), steps) if steps == [0.0, CHECKSUMS_VERIFIED] => Ok(()),
+            (outcome @ (Ok(()) | Err(DatabaseError::RepairAborted)), steps) => {
+                Err(refusal(path, format!("the integrity check ended with {outcome:?} after the steps {steps:?}")))
             }
-        });
-        contain(path, || match builder.create_with_backend(self) {
-            Ok(_) | Err(DatabaseError::RepairAborted) => Ok(()),
             // Nothing is written here: a page that cannot be read is as damaged as one that is wrong.
-            Err(error) => Err(StorageError::corrupt(path.display().to_string(), error.to_string())),
-        })
+            (Err(error), _) => Err(StorageError::corrupt(path.display().to_string(), error.to_string())),
+        }
+    }
+
+    /// Opens the commit to the end with zeros for the pages at these sorted offsets. It was written in two phases, so redb
+    /// does not fall back to the commit before it.
+    fn verify_without(&self, free: Arc<[u64]>, path: &DiskPath) -> Result<(), StorageError> {
+        let view = View { commit: self.clone(), zeroed: Some(free) };
+        match contain(path, || Ok(view.open(None))) {
+            Ok((Ok(()), steps)) if !steps.is_empty() => Ok(()),
+            Ok((Ok(()), _)) => Err(refusal(path, "the database opened without an integrity check".to_owned())),
+            Ok((Err(error), _)) => Err(refusal(path, format!("the database does not open without them: {error}"))),
+            Err(_panicked) => Err(refusal(path, "the database cannot be read without them".to_owned())),
+        }
     }
 }
 
-impl StorageBackend for Checked {
+/// The file is not known to be damaged, so this must not have the node rebuilt.
+fn refusal(path: &DiskPath, why: String) -> StorageError {
+    StorageError::io("overwrite the free pages of", path)(io::Error::other(why))
+}
+
+/// A read-only view of a commit.
+#[derive(Debug)]
+struct View {
+    commit: Commit,
+    /// The sorted offsets of pages that read as zeros. Without any, every page that is read counts as in use.
+    zeroed: Option<Arc<[u64]>>,
+}
+
+impl View {
+    /// Opens the database with an integrity check, keeping its writes in memory. Returns the progress steps it reported too.
+    fn open(self, abort_at: Option<f64>) -> (Result<(), DatabaseError>, Vec<f64>) {
+        let steps = Arc::new(Mutex::new(Vec::new()));
+        let reported = steps.clone();
+        let mut builder = Builder::new();
+        builder.set_cache_size(BESIDE_CACHE_BYTES).set_check_integrity_on_open(true).set_repair_callback(
+            move |repair| {
+                reported.lock().expect("steps are only added").push(repair.progress());
+                if abort_at.is_some_and(|step| repair.progress() >= step) {
+                    repair.abort();
+                }
+            },
+        );
+        let opened =
+            Overlay::over(self).map_err(DatabaseError::from).and_then(|file| builder.create_with_backend(file));
+        let outcome = opened.map(drop);
+        (outcome, std::mem::take(&mut steps.lock().expect("steps are only added")))
+    }
+}
+
+impl StorageBackend for View {
     fn len(&self) -> io::Result<u64> {
-        self.file.len()
+        Ok(self.commit.bytes)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.watched.keep(offset..offset + out.len() as u64);
-        self.file.read(offset, out)
+        let end = offset + out.len() as u64;
+        if self.zeroed.is_none() {
+            self.commit.file.keep(offset..end);
+        }
+        self.commit.file.read(offset, out)?;
+        for page in (offset - offset % PAGE as u64..end).step_by(PAGE) {
+            let (from, to) = (page.max(offset), (page + PAGE as u64).min(end));
+            let part = &mut out[(from - offset) as usize..(to - offset) as usize];
+            if self.zeroed.as_ref().is_some_and(|zeroed| zeroed.binary_search(&page).is_ok()) {
+                part.fill(0);
+            } else if page == 0 {
+                part.copy_from_slice(&self.commit.first_page[from as usize..to as usize]);
+            }
+        }
+        Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.set_len(len)
+    fn set_len(&self, _len: u64) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.file.sync_data()
+        Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.file.write(offset, data)
+    fn write(&self, _offset: u64, _data: &[u8]) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
     }
 }
 
-/// How far a repair has come when all checksums were right: `do_repair` in `db.rs` of redb 4.5.0, the one release that is used.
-const ALL_CHECKED: f64 = 0.6;
+/// The progress that redb reports once all checksums are right: `do_repair` in its `db.rs`.
+const CHECKSUMS_VERIFIED: f64 = 0.6;
 /// Made durable together: whoever else commits waits for them.
 const PAGES_AT_ONCE: usize = 1_024;
 
@@ -249,6 +319,32 @@ mod tests {
         let before = fs::read(&*rows.path).unwrap();
         assert!(matches!(rows.overwrite(free), Err(StorageError::Corrupt { .. })));
         assert!(fs::read(&*rows.path).unwrap() == before);
+    }
+
+    #[test]
+    fn nothing_is_overwritten_when_the_check_missed_a_page_that_is_in_use() {
+        let rows = Rows::after_removals();
+        let free = rows.free_pages();
+        let before = fs::read(&*rows.path).unwrap();
+        // As if the check had read all but the pages of one row.
+        let marks = memchr::memmem::find_iter(&before, b"<secret 000003>");
+        let missed: BTreeSet<usize> = marks.map(|at| at / PAGE).collect();
+        for page in (0..before.len() / PAGE).filter(|page| !missed.contains(page)) {
+            rows.database.file.keep((page * PAGE) as u64..(page * PAGE + 1) as u64);
+        }
+        let refused = free.overwrite_unread(&rows.path, || Ok(())).unwrap_err();
+        assert!(matches!(refused, StorageError::Io { .. }), "{refused}");
+        assert!(fs::read(&*rows.path).unwrap() == before);
+    }
+
+    #[test]
+    fn a_check_that_opens_the_database_without_reading_it_is_not_believed() {
+        let home = tempfile::tempdir().unwrap();
+        let path = DiskPath::from(home.path()).join("rows.redb");
+        // redb has nothing to check in a file without a commit.
+        let database = OpenDatabase::whole(path.open(Access::Create).unwrap(), &path, 1 << 20).unwrap();
+        let refused = Commit::last_of(&database.file).unwrap().check(&path).unwrap_err();
+        assert!(matches!(refused, StorageError::Io { .. }), "{refused}");
     }
 
     #[test]

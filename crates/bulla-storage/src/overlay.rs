@@ -119,7 +119,10 @@ impl Changed {
             let mut page = Box::new([0; PAGE]);
             let start = number * PAGE as u64;
             let known = (self.bytes.saturating_sub(start) as usize).min(PAGE);
-            self.read(file, start, &mut page[..known])?;
+            // A whole page needs no read, which would fail where the file below has been cut short since.
+            if length < PAGE {
+                self.read(file, start, &mut page[..known])?;
+            }
             page[within..within + length].copy_from_slice(&data[written..written + length]);
             self.pages.insert(number, page);
             written += length;

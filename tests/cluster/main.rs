@@ -18,3 +18,4 @@ mod repeating;
 mod scrubbing;
 mod servers;
 mod servers_process;
+mod standalone;

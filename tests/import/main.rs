@@ -5,6 +5,7 @@ mod importer;
 mod interrupted;
 mod moves;
 mod names;
+mod real_transfers;
 mod sample;
 mod snipe_it;
 mod token_transfers;

@@ -72,13 +72,13 @@ async fn a_port_in_use_is_named() {
         (
             node.http,
             expect![[r#"
-        cannot listen on HTTP-1 for clients (Address already in use (os error 98)): another program uses this port; stop it, or change the port in the configuration
+        cannot listen on HTTP-1 for clients (Address already in use (os error 98)): another program uses this port; stop it, or choose another port
     "#]],
         ),
         (
             node.peer,
             expect![[r#"
-        cannot listen on PEER-1 for the other servers (Address already in use (os error 98)): another program uses this port; stop it, or change the port in the configuration
+        cannot listen on PEER-1 for the other servers (Address already in use (os error 98)): another program uses this port; stop it, or choose another port
     "#]],
         ),
     ] {

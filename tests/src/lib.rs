@@ -11,5 +11,6 @@ pub mod http;
 mod keeper;
 pub mod processes;
 pub mod rights;
+pub mod standalone;
 pub mod sweep;
 pub mod tell;

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bulla_node::config::{Address, ClusterConfig, ClusterNode};
-use bulla_node::{Identity, Node, NodeOptions};
+use bulla_node::{Identity, NoPeers, Node, NodeOptions, Transport};
 use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -29,7 +29,8 @@ pub(crate) struct Server {
     node: Node,
     http: HttpServer,
     scheme: &'static str,
-    peers: Peers,
+    /// `None` for a one-node ledger without a configuration file.
+    peers: Option<Peers>,
     /// Those who show to witnesses and authorities what is sealed, and who has changes of the tokens recorded.
     following: [JoinSet<()>; 3],
 }
@@ -40,13 +41,35 @@ impl Server {
     /// # Errors
     /// When it cannot run as the configuration has it; the message says what to do.
     pub(crate) async fn open(config: &ClusterConfig, me: &ClusterNode, identity: &Identity) -> Result<Server, Failure> {
-        let failed = |error: &(dyn std::error::Error + 'static)| Failure::could_not(chain(error));
         let security = security(config, me, identity)?;
         let access = Access { peers_end: security.certificate().and_then(end_of), ..access(config, me)? };
 
         let http = Port::take(&me.http, "clients").await?;
         let peers = Port::take(&me.peer, "the other servers").await?;
         let (node, peers) = open(config, me, identity.into(), security, peers).await?;
+        Server::serve(config, me, node, access, http, Some(peers))
+    }
+
+    /// Starts the only node of a ledger, without a port for peers.
+    ///
+    /// # Errors
+    /// As [`Server::open`].
+    pub(crate) async fn open_alone(config: &ClusterConfig, me: &ClusterNode) -> Result<Server, Failure> {
+        let access = access(config, me)?;
+        let http = Port::take(&me.http, "clients").await?;
+        let node = open_node(config, me, Arc::new(NoPeers)).await?;
+        Server::serve(config, me, node, access, http, None)
+    }
+
+    fn serve(
+        config: &ClusterConfig,
+        me: &ClusterNode,
+        node: Node,
+        access: Access,
+        http: Port<'_>,
+        peers: Option<Peers>,
+    ) -> Result<Server, Failure> {
+        let failed = |error: &(dyn std::error::Error + 'static)| Failure::could_not(chain(error));
         let witnesses = Witnesses::open(&config.witnesses, &me.data, &node.policy()).map_err(|error| failed(&error))?;
         let timestamps = Timestamps::open(config.timestamp.as_ref(), &me.data).map_err(|error| failed(&error))?;
         node.add_annex(Arc::new(witnesses.clone()));
@@ -75,7 +98,9 @@ impl Server {
             tasks.shutdown().await;
         }
         self.node.shutdown().await;
-        self.peers.end().await;
+        if let Some(peers) = self.peers {
+            peers.end().await;
+        }
     }
 }
 
@@ -119,10 +144,10 @@ impl Port<'_> {
 
 fn cannot_listen(address: &Address, whom: &str, error: &io::Error) -> Failure {
     let todo = match error.kind() {
-        io::ErrorKind::AddrInUse => "another program uses this port; stop it, or change the port in the configuration",
-        io::ErrorKind::AddrNotAvailable => "this machine has no such address; correct it in the configuration",
+        io::ErrorKind::AddrInUse => "another program uses this port; stop it, or choose another port",
+        io::ErrorKind::AddrNotAvailable => "this machine has no such address; name one that it has",
         io::ErrorKind::PermissionDenied => "this user may not use this port; take one above 1023",
-        _ => "correct it in the configuration",
+        _ => "correct the address",
     };
     Failure::could_not(format!("cannot listen on {address} for {whom} ({error}): {todo}"))
 }
@@ -162,6 +187,11 @@ impl Peers {
     }
 }
 
+async fn open_node(config: &ClusterConfig, me: &ClusterNode, transport: Arc<dyn Transport>) -> Result<Node, Failure> {
+    let options = NodeOptions::of_cluster(config, me.id).expect("the node is one of the configuration");
+    Node::open(options, transport).await.map_err(|error| Failure::could_not(chain(&error)))
+}
+
 async fn open(
     config: &ClusterConfig,
     me: &ClusterNode,
@@ -174,9 +204,7 @@ async fn open(
     let ids = others.iter().map(|(id, _)| *id).collect();
     let transport =
         TcpTransport::new(local, others, security.clone()).map_err(|error| Failure::could_not(chain(&error)))?;
-    let options = NodeOptions::of_cluster(config, me.id).expect("the node is one of the configuration");
-    let opened = Node::open(options, Arc::new(transport)).await;
-    let node = opened.map_err(|error| Failure::could_not(chain(&error)))?;
+    let node = open_node(config, me, Arc::new(transport)).await?;
     let listener = port.listen()?;
 
     let (stop, mut stopping) = watch::channel(false);

@@ -11,7 +11,7 @@ use super::visible::one_line;
 use crate::keygen::read_private;
 
 /// The first server of the example configuration, which is asked when nobody says otherwise.
-const SERVER: &str = "http://127.0.0.1:7601";
+pub(super) const SERVER: &str = "http://127.0.0.1:7601";
 
 /// The servers to ask, and the keys to believe.
 #[derive(Clone, Debug, clap::Args)]

@@ -9,6 +9,7 @@ mod certificate;
 mod class;
 mod cluster;
 mod completion;
+mod config;
 mod connect;
 mod demo;
 mod drill;
@@ -29,6 +30,7 @@ mod record;
 mod recover;
 mod sample;
 mod serve;
+mod standalone;
 mod timestamp;
 mod token;
 mod transfer;
@@ -92,6 +94,9 @@ enum Command {
     /// Try what happens on bad days, on a scratch cluster
     #[command(subcommand)]
     Drill(drill::DrillCommand),
+    /// Write a configuration file for a cluster
+    #[command(subcommand)]
+    Config(config::ConfigCommand),
     /// Make the keys of a new ledger
     Keygen(keygen::Keygen),
     Init(init::Init),
@@ -159,7 +164,7 @@ enum Command {
 pub(crate) fn command() -> clap::Command {
     let servers = Servers::augment_args(clap::Command::new("servers"));
     let unlisted: Vec<clap::Arg> = servers.get_arguments().map(|setting| setting.clone().hide(true)).collect();
-    ["demo", "drill", "keygen", "init", "serve", "node", "token", "sample", "recover", "completion"]
+    ["demo", "drill", "config", "keygen", "init", "serve", "node", "token", "sample", "recover", "completion"]
         .into_iter()
         .fold(Arguments::command(), |all, name| all.mut_subcommand(name, |one| one.args(unlisted.clone())))
         // A witness has policies of its own.
@@ -192,6 +197,7 @@ fn run(arguments: Arguments) -> Result<Exit, Failure> {
         match command {
             Command::Demo(command) => command.run(&printer).await,
             Command::Drill(command) => command.run(&printer).await,
+            Command::Config(command) => command.run(&printer),
             Command::Keygen(command) => command.run(&printer),
             Command::Init(command) => command.run(&printer),
             Command::Serve(command) => command.run(&printer).await,

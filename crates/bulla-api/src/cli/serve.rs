@@ -4,32 +4,42 @@ use std::fs;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
-use bulla_node::config::{ClusterConfig, ClusterNode};
+use bulla_node::config::{Address, ClusterConfig, ClusterNode};
 use bulla_node::{Identity, Node, Recovered, StorageError, identity_files};
 use bulla_sealing::ledger_origin;
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing_subscriber::EnvFilter;
 
 use super::exit::chain;
 use super::init::find;
 use super::keygen::load;
+use super::standalone::{Standalone, policy_file};
 use super::{Exit, Failure, Printer, count};
 use crate::server::Server;
 
-/// Run one server of a cluster
+/// Run a node: a one-node ledger with --data, or one node of a cluster with --node
 ///
-/// It runs until it gets SIGTERM, SIGINT (Ctrl-C) or SIGHUP, and then finishes what it was asked. It logs to standard error and
-/// prints one line to standard output when it is ready. `RUST_LOG` sets how much it logs, such as `RUST_LOG=debug`.
+/// It runs until it gets SIGTERM, SIGINT (Ctrl-C) or SIGHUP, and then finishes the requests in progress. It logs to standard
+/// error, and says on standard output when it is ready. `RUST_LOG` sets how much it logs, such as `RUST_LOG=debug`.
+///
+/// Example: bulla serve --data ledger
 #[derive(Debug, Args)]
 pub(crate) struct Serve {
+    /// Run the one-node ledger in this directory, and create it on first start; needs no configuration file
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["config", "node"])]
+    data: Option<PathBuf>,
+    /// With --data, the address for clients. One that is not a loopback address gets TLS and needs a token: see
+    /// `bulla token create --data` [default: 127.0.0.1:7601]
+    #[arg(long, value_name = "HOST:PORT", requires = "data", conflicts_with = "node")]
+    listen: Option<Address>,
     /// The configuration of the cluster
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
-    /// Which of its servers to run, by id or name
-    #[arg(long, value_name = "N")]
-    node: String,
+    /// Which of its nodes to run, by id or name
+    #[arg(long, value_name = "N", required_unless_present = "data")]
+    node: Option<String>,
     /// Stop in good order when standard input ends: a parent that dies takes the server with it
     #[arg(long, hide = true)]
     until_stdin_ends: bool,
@@ -38,10 +48,33 @@ pub(crate) struct Serve {
 impl Serve {
     pub(crate) async fn run(self, printer: &Printer) -> Result<Exit, Failure> {
         log_to_standard_error();
+        if let Some(data) = &self.data {
+            let alone = Standalone::prepare(data, self.listen.clone().unwrap_or(Address::loopback(PORT)))?;
+            let open = Server::open_alone(&alone.config, alone.node());
+            let announce = |server: &Server| {
+                let url = if alone.config.has_tls(alone.node()) { reachable_url(alone.node()) } else { server.url() };
+                let mut value = ready(server.node(), &url);
+                (value["created"], value["policy"]) =
+                    (json!(alone.created), json!(policy_file(data).to_string_lossy()));
+                printer.show(&value, || alone.welcome(&url));
+            };
+            return self.serve(open, announce).await;
+        }
         let config = load(&self.config)?;
-        let me = find(&config, &self.node)?;
+        let me = find(&config, self.node.as_deref().expect("clap requires --node without --data"))?;
         let identity = identity(me, &self)?;
         check_whose(&config, me, &identity)?;
+        let announce = |server: &Server| {
+            printer.show(&ready(server.node(), &server.url()), || ready_line(server.node(), &server.url()));
+        };
+        self.serve(Server::open(&config, me, &identity), announce).await
+    }
+
+    async fn serve(
+        &self,
+        open: impl Future<Output = Result<Server, Failure>>,
+        announce: impl FnOnce(&Server),
+    ) -> Result<Exit, Failure> {
         // Signals before anything that takes long, so that none is missed.
         let mut signals = stop_signal()?;
         let mut told_to_stop = std::pin::pin!(async {
@@ -51,17 +84,17 @@ impl Serve {
             }
         });
         let server = tokio::select! {
-            opened = Server::open(&config, me, &identity) => opened?,
+            opened = open => opened?,
             // Nothing was promised to anybody yet, and a directory may be left at any point.
             () = &mut told_to_stop => return Ok(Exit::Done),
         };
-        ready(server.node(), me, &server.url(), printer);
+        announce(&server);
 
         let failed = tokio::select! {
             () = told_to_stop => false,
             () = server.node().stopped() => true,
         };
-        tracing::info!(node = me.name, "shutting down");
+        tracing::info!(node = server.node().identity().node_name, "shutting down");
         server.end().await;
         match failed {
             true => Err(Failure::could_not(
@@ -166,18 +199,32 @@ async fn stdin_ends() {
     let _ = tokio::io::copy(&mut tokio::io::stdin(), &mut tokio::io::sink()).await;
 }
 
-/// The one line that says that requests are answered from now on.
-fn ready(node: &Node, me: &ClusterNode, url: &str, printer: &Printer) {
+/// Says to programs that requests are answered from now on.
+fn ready(node: &Node, url: &str) -> Value {
     let Recovered { blocks, leaves, took } = node.recovered();
-    let (ledger_id, took_s) = (node.ledger_id(), took.as_secs_f64());
-    let recovered = json!({ "blocks": blocks, "leaves": leaves, "took_s": took_s });
-    let value = json!({ "ready": true, "node_id": me.id, "name": me.name, "url": url, "ledger_id": ledger_id, "recovered": recovered });
-    printer.show(&value, || {
-        let found =
-            format!("{} found; log, database and newest block checked in {took_s:.1} s", count(blocks, "block"));
-        format!("{} of ledger {ledger_id} is ready on {url}; {found}", me.name)
-    });
+    let Identity { node_id, node_name, .. } = node.identity();
+    let recovered = json!({ "blocks": blocks, "leaves": leaves, "took_s": took.as_secs_f64() });
+    json!({ "ready": true, "node_id": node_id, "name": node_name, "url": url, "ledger_id": node.ledger_id(), "recovered": recovered })
 }
+
+/// The same for people.
+fn ready_line(node: &Node, url: &str) -> String {
+    let Recovered { blocks, took, .. } = node.recovered();
+    let (name, ledger_id, took_s) = (&node.identity().node_name, node.ledger_id(), took.as_secs_f64());
+    let found = format!("{} found; log, database and newest block checked in {took_s:.1} s", count(blocks, "block"));
+    format!("{name} of ledger {ledger_id} is ready on {url}; {found}")
+}
+
+/// The URL under a name that the node's certificate has.
+fn reachable_url(node: &ClusterNode) -> String {
+    match node.http.is_unspecified() {
+        true => format!("https://localhost:{}", node.http.port()),
+        false => format!("https://{}", node.http),
+    }
+}
+
+/// The port on which a one-node ledger listens by default.
+const PORT: u16 = 7601;
 
 #[cfg(test)]
 mod tests {

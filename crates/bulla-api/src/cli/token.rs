@@ -10,7 +10,7 @@ use serde_json::json;
 use super::exit::chain;
 use super::keygen::load;
 use super::print::table;
-use super::{Exit, Failure, Printer};
+use super::{Exit, Failure, Printer, standalone};
 use crate::access::{Role, Token, Tokens, now};
 use crate::keygen::write_private;
 
@@ -51,6 +51,9 @@ pub(crate) struct Ledger {
     /// The configuration of the cluster, which names the file of the tokens
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
+    /// The directory of a one-node ledger, as given to `bulla serve --data`
+    #[arg(long, value_name = "DIR", conflicts_with = "config")]
+    data: Option<PathBuf>,
 }
 
 impl TokenCommand {
@@ -74,7 +77,7 @@ impl TokenCommand {
                         let out = out.display();
                         format!(
                             "{out} holds the token of {name}, with the role {role} until {expires}\n{}",
-                            copy(&path)
+                            of.reload(&path)
                         )
                     }
                 });
@@ -90,7 +93,7 @@ impl TokenCommand {
                 let (_alone, path, mut tokens) = of.tokens()?;
                 let token = tokens.revoke(&name, now()).map_err(|error| failed(&error))?.clone();
                 tokens.save(&path).map_err(|error| failed(&error))?;
-                printer.show(&token, || format!("the token of {name} has ended\n{}", copy(&path)));
+                printer.show(&token, || format!("the token of {name} has ended\n{}", of.reload(&path)));
             }
         }
         Ok(Exit::Done)
@@ -98,8 +101,22 @@ impl TokenCommand {
 }
 
 impl Ledger {
+    /// How a change reaches the nodes.
+    fn reload(&self, path: &Path) -> String {
+        match self.data {
+            Some(_) => "if the node was started before the first token was created, restart it".to_owned(),
+            None => format!("servers on other machines learn it when you copy {} there", path.display()),
+        }
+    }
+
     /// The file of the tokens, and what it holds. As long as the first file is open, no other command changes them.
     fn tokens(&self) -> Result<(File, PathBuf, Tokens), Failure> {
+        if let Some(data) = &self.data {
+            standalone::existing(data)?;
+            let (alone, path) = (standalone::lock(data)?, standalone::tokens_file(data));
+            let tokens = Tokens::load(&path).map_err(|error| failed(&error))?;
+            return Ok((alone, path, tokens));
+        }
         // The file of the tokens is another one after each change.
         let alone = File::open(&self.config).and_then(|config| config.lock().map(|()| config));
         let alone = alone.map_err(|error| {
@@ -123,10 +140,6 @@ fn row(token: &Token) -> [String; 5] {
         None => String::new(),
     };
     [token.name.clone(), token.role.to_string(), token.created.to_string(), token.expires.to_string(), state]
-}
-
-fn copy(path: &Path) -> String {
-    format!("servers on other machines learn it when you copy {} there", path.display())
 }
 
 fn failed(error: &(dyn std::error::Error + 'static)) -> Failure {

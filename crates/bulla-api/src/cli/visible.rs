@@ -1,6 +1,7 @@
 //! Texts from elsewhere, as people are shown them: nothing in them moves the cursor, hides, or passes for a line of a command.
 
 use std::fmt::Write;
+use std::path::Path;
 
 use bulla_ledger::is_invisible;
 
@@ -34,6 +35,15 @@ pub(crate) fn json(text: &str) -> String {
         }
     }
     shown
+}
+
+/// As one word of a command that is to be pasted into a shell.
+pub(crate) fn shell_word(word: &Path) -> String {
+    let word = word.to_string_lossy();
+    match word.chars().all(|c| c.is_alphanumeric() || "/.:_-+@".contains(c)) {
+        true => word.into_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
 }
 
 fn escaped(text: &str, kept: &[char]) -> String {

@@ -51,7 +51,7 @@ pub(crate) fn client_files(data: &Path) -> (PathBuf, PathBuf) {
 }
 
 /// Every host as which somebody may call it: as in the configuration, and from the machine itself.
-fn names(node: &ClusterNode) -> Vec<String> {
+pub(super) fn names(node: &ClusterNode) -> Vec<String> {
     let configured = [&node.http, &node.peer].into_iter().filter(|address| !address.is_unspecified());
     let hosts = configured.map(|address| address.host()).chain(["localhost", "127.0.0.1", "::1"]);
     hosts.map(str::to_owned).collect::<BTreeSet<_>>().into_iter().collect()

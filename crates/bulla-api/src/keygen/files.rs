@@ -97,6 +97,6 @@ fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> KeyFilesError {
+pub(super) fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> KeyFilesError {
     move |source| KeyFilesError::Io { action, path: path.to_owned(), source }
 }

@@ -67,17 +67,21 @@ fn make(
     let members: Vec<Member> =
         config.nodes.iter().map(|node| Member { node_id: node.id, name: node.name.clone() }).collect();
     let identities = identities(&members)?;
+    write_keys(&config.nodes, &identities, out)?;
     let genesis = identities[0].genesis.clone();
-    let authority = Authority::new(genesis.members_id())?;
-
-    make_directory(out)?;
-    write_new(&authority_key, authority.key().as_bytes(), Access::Private)?;
-    write_new(&authority_certificate, authority.certificate().as_bytes(), Access::Public)?;
-    for (node, ((_, directory), identity)) in config.nodes.iter().zip(nodes.iter().zip(&identities)) {
-        write_node(&authority, node, identity, directory)?;
-    }
-    sync_directory(out)?;
     Ok(NewKeys { ledger_id: genesis.ledger_id, origin: genesis.origin, authority_key, nodes })
+}
+
+/// Writes a new CA and the keys of each node into `out`.
+pub(super) fn write_keys(nodes: &[ClusterNode], identities: &[Identity], out: &Path) -> Result<(), KeyFilesError> {
+    let authority = Authority::new(identities[0].genesis.members_id())?;
+    make_directory(out)?;
+    write_new(&out.join(AUTHORITY_KEY), authority.key().as_bytes(), Access::Private)?;
+    write_new(&out.join(AUTHORITY_CERTIFICATE), authority.certificate().as_bytes(), Access::Public)?;
+    for (node, identity) in nodes.iter().zip(identities) {
+        write_node(&authority, node, identity, &node_directory(out, node.id))?;
+    }
+    sync_directory(out)
 }
 
 /// Writes everything that goes to one server into a new directory.

@@ -29,6 +29,7 @@ mod files;
 mod generate;
 mod install;
 mod seed;
+mod standalone;
 mod tls_files;
 mod witness;
 
@@ -40,6 +41,7 @@ pub(crate) use files::{read_private, read_text, replace_private, write_private};
 pub use generate::{NewKeys, generate, generate_from};
 pub use install::install;
 pub(crate) use install::{check_private, configuration};
+pub(crate) use standalone::{authority_certificate, certify_address, complete_keys, found_standalone, standalone_keys};
 pub use tls_files::load_peer_security;
 pub(crate) use witness::{load_witness_key, make_witness_key};
 

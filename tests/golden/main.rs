@@ -6,6 +6,7 @@ mod data_directory;
 mod hex_text;
 mod index;
 mod killed_server;
+mod release;
 
 use std::path::{Path, PathBuf};
 

@@ -24,7 +24,7 @@ const ARROWS: [(&str, &[&str]); 7] = [
 ];
 
 /// The libraries that say what a crate is about, and who owns each of them.
-const OWNERS: [(&str, &[&str]); 40] = [
+const OWNERS: [(&str, &[&str]); 44] = [
     ("axum", &["bulla-api"]),
     ("bincode", &["bulla-consensus"]),
     ("clap", &["bulla-api"]),
@@ -44,10 +44,13 @@ const OWNERS: [(&str, &[&str]); 40] = [
     ("metrics-exporter-prometheus", &["bulla-api"]),
     ("mimalloc", &["bulla-api"]),
     ("openraft", &["bulla-consensus"]),
+    ("p256", &["bulla-client"]),
+    ("p384", &["bulla-client"]),
+    ("p521", &["bulla-client"]),
     ("rcgen", &["bulla-api"]),
     ("redb", &["bulla-storage"]),
     ("reqwest", &["bulla-client"]),
-    ("rustix", &["bulla-benches", "bulla-storage"]),
+    ("rustix", &["bulla-api", "bulla-benches", "bulla-node", "bulla-storage"]),
     ("rustls", &["bulla-api", "bulla-client"]),
     ("rustls-pki-types", &["bulla-client"]),
     ("rustls-platform-verifier", &["bulla-client"]),
@@ -64,6 +67,7 @@ const OWNERS: [(&str, &[&str]); 40] = [
     ("tracing-subscriber", &["bulla-api"]),
     ("twox-hash", &["bulla-storage"]),
     ("unicode-normalization", &["bulla-ledger"]),
+    ("unicode-script", &["bulla-api"]),
     ("utoipa", &["bulla-api", "bulla-client"]),
 ];
 

@@ -13,7 +13,7 @@ use crate::{AssetId, ClassId, PartyId};
 pub const NAME_BYTES_MAX: usize = 128;
 
 /// A name as the ledger hashes it: Unicode NFC, 1 to [`NAME_BYTES_MAX`] bytes, no control
-/// characters and none that [`is_invisible`], no white space at either end.
+/// characters and none that [`is_invisible`] (except a joiner inside an Arabic or Indic word), no white space at either end.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(String);
 
@@ -58,7 +58,7 @@ impl Name {
         if name.chars().any(char::is_control) {
             return Err(NameError::ControlCharacter);
         }
-        if let Some(hidden) = name.chars().find(|letter| is_invisible(*letter)) {
+        if let Some(hidden) = first_invisible(&name) {
             return Err(NameError::Invisible(hidden.into()));
         }
         if name.trim().len() != name.len() {
@@ -71,6 +71,17 @@ impl Name {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+}
+
+/// Persian and the Indic scripts are spelled with U+200C and U+200D, so these count as visible between two of their characters.
+fn first_invisible(name: &str) -> Option<char> {
+    let joins = |letter: Option<char>| matches!(letter, Some('\u{600}'..='\u{6ff}' | '\u{900}'..='\u{dff}'));
+    let is_spelling = |at: usize, letter: char| {
+        matches!(letter, '\u{200c}' | '\u{200d}')
+            && joins(name[..at].chars().next_back())
+            && joins(name[at..].chars().nth(1))
+    };
+    name.char_indices().find(|&(at, letter)| is_invisible(letter) && !is_spelling(at, letter)).map(|(_, letter)| letter)
 }
 
 /// Whether nobody sees this character, or it turns the direction of writing: `Default_Ignorable_Code_Point` of Unicode 16

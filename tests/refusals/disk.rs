@@ -47,7 +47,7 @@ async fn a_full_disk_is_refused_and_once_there_is_room_the_server_starts() {
     assert_eq!(next_line().await, "exit 2");
     let errors = std::fs::read_to_string(cluster.directory().join("refused.txt")).unwrap();
     expect![[r#"
-        the disk that holds DIR/data/node-1 is full, or less of it is free than disk_reserve_bytes; free some space and start the node again
+        the disk that holds DIR/data/node-1 is full, or less of it is free than disk_reserve_bytes, or it has no inodes left (see `df -h` and `df -i`); free some space and start the node again
     "#]]
     .assert_eq(&sentence(&cluster, &errors));
     assert_eq!(next_line().await, "nothing changed");

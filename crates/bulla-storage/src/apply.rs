@@ -41,6 +41,7 @@ impl Ledger {
                 state.open.leaves.hash();
                 state.chain.absorb(&mut state.open);
                 state.chain.last_time_us = time_us;
+                self.applied_us.store(time_us, std::sync::atomic::Ordering::Relaxed);
                 Ok(answers)
             }
             Err(error) => {

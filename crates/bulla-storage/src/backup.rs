@@ -13,8 +13,9 @@ use bulla_sealing::ConfigLeaf;
 
 use crate::adoption::Adoption;
 use crate::catch_up::Lacking;
-use crate::directory::{Directory, is_partial};
+use crate::directory::Directory;
 use crate::disk::DiskPath;
+use crate::empty::directory_contents;
 use crate::epochs::write_earlier;
 use crate::error::StorageError;
 use crate::identity::{self, Identity};
@@ -46,7 +47,9 @@ impl Store {
         match identity::load(dir) {
             // Before anything is written: one of an earlier epoch is kept as it is.
             Ok(found) if found.is_backup() => found.expect(&expect, dir)?,
-            Err(StorageError::NoIdentity { .. }) if is_unused(dir)? => identity::create(dir, &expect)?,
+            Err(StorageError::NoIdentity { .. }) if directory_contents(dir)?.is_empty() => {
+                identity::create(dir, &expect)?
+            }
             Ok(_) | Err(StorageError::NoIdentity { .. } | StorageError::IdentityMissing { .. }) => {
                 return Err(StorageError::Occupied { path: dir.to_path_buf() });
             }
@@ -179,11 +182,6 @@ impl Ledger {
             offset += piece.len() as u64;
         }
     }
-}
-
-/// Whether there is nothing in a directory but what a crash left of a backup that began.
-fn is_unused(dir: &DiskPath) -> Result<bool, StorageError> {
-    Ok(!dir.exists() || dir.list()?.iter().all(|path| is_partial(path)))
 }
 
 const PIECE_BYTES: usize = 8 << 20;

@@ -60,6 +60,11 @@ pub trait Disk: Debug + Send + Sync + 'static {
     /// How much more may be written, bytes.
     fn free_bytes(&self, path: &Path) -> io::Result<u64>;
 
+    /// How many inodes are free, and how many there are; `None` if the file system has no fixed number.
+    fn inodes(&self, _path: &Path) -> io::Result<Option<(u64, u64)>> {
+        Ok(None)
+    }
+
     /// Takes the file for this process, and makes it if need be; or shares it with others who only look, if it is there.
     fn lock(&self, path: &Path, to_share: bool) -> Result<Lock, TryLockError>;
 }
@@ -216,6 +221,10 @@ impl DiskPath {
 
     pub(crate) fn free_bytes(&self) -> Result<u64, StorageError> {
         self.disk.free_bytes(&self.path).map_err(StorageError::io("measure", self))
+    }
+
+    pub(crate) fn inodes(&self) -> Result<Option<(u64, u64)>, StorageError> {
+        self.disk.inodes(&self.path).map_err(StorageError::io("measure", self))
     }
 
     /// Takes or shares the directory that this file stands for.
@@ -431,6 +440,11 @@ impl Disk for SystemDisk {
     fn free_bytes(&self, path: &Path) -> io::Result<u64> {
         let disk = statvfs(path)?;
         Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
+    }
+
+    fn inodes(&self, path: &Path) -> io::Result<Option<(u64, u64)>> {
+        let disk = statvfs(path)?;
+        Ok((disk.f_files > 0).then_some((disk.f_favail, disk.f_files)))
     }
 
     fn lock(&self, path: &Path, to_share: bool) -> Result<Lock, TryLockError> {

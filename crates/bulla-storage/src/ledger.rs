@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::path::Path;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use redb::Database;
@@ -55,6 +55,8 @@ pub struct Ledger {
     state: RwLock<State>,
     /// Taken before `state`, also by whoever changes the open table: one that closes is not to change any more.
     states: RwLock<States>,
+    /// The time of the last requests applied since opening, for callers that must not wait for `state`.
+    pub(crate) applied_us: AtomicU64,
     /// How many those are, for who must not wait while they are hashed.
     pub(crate) state_count: AtomicU32,
     /// What recording knows without reading. Taken between `states` and `state`.
@@ -119,6 +121,7 @@ impl Ledger {
             rehearsed: Mutex::default(),
             writer: Mutex::new(database),
             state: RwLock::new(state),
+            applied_us: AtomicU64::new(0),
             state_count: AtomicU32::new(states.now.size()),
             states: RwLock::new(states),
             recent: Mutex::default(),

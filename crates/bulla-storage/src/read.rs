@@ -228,6 +228,16 @@ impl Ledger {
         self.state().open.next_leaf()
     }
 
+    /// The latest time in the ledger, in POSIX microseconds. No later record has an earlier one.
+    pub fn last_time_us(&self) -> u64 {
+        self.state().chain.last_time_us
+    }
+
+    /// The time of the last requests applied since the ledger was opened, or 0. It takes no lock.
+    pub fn applied_time_us(&self) -> u64 {
+        self.applied_us.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     fn stored_header(&self, state: &State, height: u64) -> Result<Option<Header>, StorageError> {
         match ManifestRow::read(&*state.snapshot, height)? {
             Some(_) => stored_header(&state.stored(&self.blocks), height).map(Some),

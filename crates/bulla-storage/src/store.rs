@@ -224,12 +224,22 @@ impl Store {
         self.quarantine.lock().expect(NO_PANIC).clone()
     }
 
-    /// Whether more of the disk is free than its reserve, so that something new may be written.
+    /// Whether more of the disk is free than its reserve, so that something new may be written. The reserve of inodes is 256,
+    /// or an eighth of all if that is less.
     ///
     /// # Errors
     /// When the operating system does not say how much is free.
     pub fn has_room(&self) -> Result<bool, StorageError> {
-        Ok(self.free_bytes()? >= self.options.disk_reserve_bytes)
+        let has_inodes = self.path.inodes()?.is_none_or(|(free, all)| free >= (all / 8).min(256));
+        Ok(has_inodes && self.free_bytes()? >= self.options.disk_reserve_bytes)
+    }
+
+    /// How many more files the disk can hold; `None` if its file system has no such limit.
+    ///
+    /// # Errors
+    /// When the operating system does not say.
+    pub fn free_inodes(&self) -> Result<Option<u64>, StorageError> {
+        Ok(self.path.inodes()?.map(|(free, _)| free))
     }
 
     /// How much of the disk is free, its reserve included, bytes.

@@ -144,6 +144,10 @@ impl Consensus {
         }
         let Some(learner) = self.follow(node_id).await? else { return Ok(self.under_way(node_id)) };
         let mut nodes = engine.store.ledger().configuration().nodes;
+        if nodes.contains(&learner) {
+            // An earlier request was applied during the wait above.
+            return Ok(MemberStep::UnderWay { lag_entries: 0 });
+        }
         nodes.push(learner);
         self.change_servers(nodes).await
     }

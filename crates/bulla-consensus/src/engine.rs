@@ -121,7 +121,11 @@ impl Engine {
             match has_room {
                 true => tracing::info!("this server's disk has room for new records again"),
                 false => {
-                    tracing::error!("less of this server's disk is free than `disk_reserve_bytes`; make room on it")
+                    tracing::error!(
+                        free_bytes = self.store.free_bytes().ok(),
+                        free_inodes = self.store.free_inodes().ok().flatten(),
+                        "less of this server's disk is free than `disk_reserve_bytes`, or it is running out of inodes; make room on it"
+                    )
                 }
             }
         }

@@ -108,7 +108,8 @@ impl Engine {
     /// Says since when something waits to be destroyed, if nothing did before.
     fn tell_of_erasure(&self, due: u64) {
         let closed = self.store.ledger().table(due).ok().flatten().and_then(|table| table.header);
-        let since_us = closed.map_or_else(|| (self.settings.clock)(), |header| header.closed_us);
+        // The ledger's time may be ahead, and the deadline must not move with it.
+        let since_us = closed.map_or(u64::MAX, |header| header.closed_us).min((self.settings.clock)());
         let due_us = since_us.saturating_add(self.settings.erase_ms_max.saturating_mul(1_000));
         self.erasing.send_if_modified(|told| match told {
             Some(_) => false,

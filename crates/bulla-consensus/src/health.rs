@@ -7,6 +7,7 @@ use bincode::{Decode, Encode};
 use futures::future::join_all;
 
 use crate::consensus::Consensus;
+use crate::engine::Engine;
 use crate::heard::believed;
 use crate::message::{Reply, Request};
 use crate::status::MemberStatus;
@@ -63,6 +64,22 @@ impl Consensus {
             Ok((Reply::About(about), _)) => Some(about),
             _ => None,
         }
+    }
+}
+
+impl Engine {
+    /// Whether the clocks of a majority of the voters, asked now, show less than `time_us`.
+    pub(crate) async fn most_clocks_before(&self, time_us: u64) -> bool {
+        let (voters, soon) = (self.voters(), Duration::from_millis(self.settings.election_ms_max));
+        let is_before = async |node_id: NodeId| {
+            if node_id == self.settings.node_id {
+                return (self.settings.clock)() < time_us;
+            }
+            let answer = self.ask_on(Lane::Control, node_id, &Request::About, soon).await;
+            matches!(answer, Ok((Reply::About(about), _)) if about.time_us < time_us)
+        };
+        let answers = join_all(voters.iter().map(|(node_id, _)| is_before(*node_id))).await;
+        2 * answers.into_iter().filter(|is_before| *is_before).count() > voters.len()
     }
 }
 

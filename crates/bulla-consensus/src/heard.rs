@@ -1,8 +1,8 @@
 //! What the other servers say of themselves whenever they answer a leader or a candidate: what time it is there, whether
 //! their disks have room and are quick, and what they can read.
 //!
-//! Times in the log never decrease. One that is far ahead would stay there until that time has come, and no server signs a
-//! table from the future meanwhile: see the sealer. So a server whose clock is wrong does not tell the time while it leads.
+//! Times in the log never decrease. One that is far ahead would stay there until that time has come, and be the time of
+//! every record meanwhile. So a server whose clock is wrong does not tell the time while it leads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;

@@ -238,6 +238,11 @@ impl Member {
         self.0.fence.calls_under_way()
     }
 
+    /// Whether this member takes no part because its data directory is a copy.
+    pub fn is_copy(&self) -> bool {
+        self.0.fence.is_copy()
+    }
+
     /// How many processes this member has refused because another one answered as the same server.
     pub fn doubles_refused(&self) -> u64 {
         self.0.fence.doubles_refused()

@@ -25,7 +25,8 @@ use crate::state_machine::Progress;
 use crate::types::Command;
 use crate::workers::Workers;
 
-/// A voter does not sign a table that was closed more than this many seconds ahead of its own clock.
+/// A voter does not sign a table that was closed more than this many seconds ahead of its own clock, unless the same is
+/// true of most voters' clocks.
 pub const CLOCK_AHEAD_S_MAX: u64 = 300;
 
 /// How often a voter asks again to have its attestation recorded.
@@ -184,8 +185,10 @@ impl Attester {
         {
             return Ok(attestation);
         }
-        // Nobody else could have told a server alone the time.
-        let ahead_s_max = if self.engine.voters().len() == 1 { u64::MAX } else { CLOCK_AHEAD_S_MAX };
+        // If most clocks are behind the table, the ledger's time is what is wrong, and waiting would not correct it.
+        let latest_us = closed_us.saturating_sub(CLOCK_AHEAD_S_MAX * 1_000_000);
+        let is_ledger_ahead = clock() < latest_us && self.engine.most_clocks_before(latest_us).await;
+        let ahead_s_max = if is_ledger_ahead { u64::MAX } else { CLOCK_AHEAD_S_MAX };
         let is_guarded = !self.engine.settings.workers.have(Bug::GuardLeftOut);
         self.engine
             .settings

@@ -23,7 +23,7 @@ pub enum SubmitError {
     Overloaded,
     /// The disks of most servers have no more free than their reserve.
     #[error(
-        "the disks of most servers are nearly full, and what is recorded must still find room; free some space, then send it again"
+        "the disks of most servers are nearly full (of bytes or of inodes), and what is recorded must still find room; free some space, then send it again"
     )]
     DiskFull,
     /// The batch would add a unique asset or a position, and this node or the leader has as many in memory as it may.

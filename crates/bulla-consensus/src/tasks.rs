@@ -23,8 +23,9 @@ impl Tasks {
         let stop = engine.stop.clone();
         self.0.spawn(async move {
             if let Err(_told_by_the_panic_hook) = AssertUnwindSafe(task).catch_unwind().await {
-                tracing::error!(task = name, "a task met a bug; this node stops");
+                // First, because an embedder's logger may block or panic.
                 stop.send_replace(true);
+                tracing::error!(task = name, "a task panicked; this node stops");
             }
         });
     }

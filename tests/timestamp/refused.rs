@@ -51,7 +51,7 @@ async fn a_reply_that_is_not_the_answer_to_the_query_is_refused_and_named() {
         OtherHash: the timestamp is of another hash than that of these bytes
         OtherNonce: the timestamp has another nonce than the query
         Rejects: the authority does not grant a timestamp: status 2: Bad request version.
-        Tampered: the signature of the timestamp is not of the authority's signer, or of a kind that is not known here
+        Tampered: the signature of the timestamp is not of the authority's signer
         Garbage: the reply is no timestamp: its outer structure cannot be read
         Oversize: the reply is longer than 65536 bytes
         Unavailable: the authority answered with the HTTP status 503
@@ -87,6 +87,41 @@ fn signatures_of_every_kind_are_verified_under_their_own_authority_and_no_other(
                 Err(error) => panic!("{error}"),
             }
         }
+    }
+}
+
+#[test]
+fn every_nist_curve_verifies_with_every_sha2_under_the_root_or_the_signer_itself() {
+    let p521: &[&str] = &["-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-521"];
+    for key in [P256.key, P384.key, p521] {
+        for digest in ["sha224", "sha256", "sha384", "sha512"] {
+            let Some(authority) = Authority::make(Kind { key, digest }) else { return };
+            let mut reply = authority.reply(&bulla_client::TimestampQuery::of(BYTES, 7).to_der());
+            let signer = std::fs::read(authority.certificate().with_file_name("signer.pem")).unwrap();
+            let both = [trusted(&authority), TimestampAuthority::from_pem(&signer).unwrap()];
+            for known in &both {
+                Timestamp::parse(&reply)
+                    .unwrap()
+                    .signed_by(known)
+                    .unwrap_or_else(|error| panic!("{key:?} {digest}: {error}"));
+            }
+            *reply.last_mut().unwrap() ^= 1;
+            let forged = Timestamp::parse(&reply).unwrap().signed_by(&both[1]);
+            assert!(matches!(forged, Err(AuthorityError::BadSignature)), "{key:?} {digest}: {forged:?}");
+        }
+    }
+}
+
+#[test]
+fn an_unsupported_algorithm_is_not_called_a_forgery() {
+    let short: &[&str] = &["-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:1024"];
+    for kind in [Kind { digest: "sha1", ..P256 }, Kind { key: short, ..RSA }] {
+        let Some(authority) = Authority::make(kind) else { return };
+        let reply = authority.reply(&bulla_client::TimestampQuery::of(BYTES, 7).to_der());
+        let signer = std::fs::read(authority.certificate().with_file_name("signer.pem")).unwrap();
+        let error =
+            Timestamp::parse(&reply).unwrap().signed_by(&TimestampAuthority::from_pem(&signer).unwrap()).unwrap_err();
+        assert!(error.to_string().contains("unsupported algorithm"), "{error}");
     }
 }
 

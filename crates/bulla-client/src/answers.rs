@@ -47,7 +47,9 @@ pub struct Recorded {
     pub table_id: Uuid,
     /// When it was recorded.
     pub time: Time,
-    /// True when it had been recorded before: this is then the first answer again.
+    /// True when it had been recorded before: this is then the first answer again. It can also be true of a first send
+    /// that has your own record id and no payload, if the node had to forward it twice because the leader changed. Either way
+    /// it is recorded once.
     pub repeated: bool,
     /// The accept promise of the server that answers, when it was asked for: a signed note, no receipt. It is left out when
     /// that server has not got the record within a moment.

@@ -24,6 +24,7 @@ mod record_leaf;
 mod replay;
 mod replay_rows;
 mod replay_spent;
+mod report;
 mod requests;
 mod rounds;
 mod schema;
@@ -59,6 +60,7 @@ pub use named::Named;
 pub use problem::Problem;
 pub use quantity::{Quantity, QuantityError};
 pub use replay::{BrokenLeaf, Replay};
+pub use report::{ClusterReport, Warning};
 pub use requests::{
     Act, AssetRequest, BatchRequest, ClassRequest, EraseRequest, Kind, Moves, PartyRequest, TransferRequest,
 };

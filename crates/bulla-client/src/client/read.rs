@@ -161,6 +161,14 @@ impl Client {
         self.get(&["v1", "cluster"], &()).await
     }
 
+    /// As [`Client::cluster`], with the answering node's warnings.
+    ///
+    /// # Errors
+    /// As [`Client::parties`].
+    pub async fn cluster_report(&self) -> Result<crate::ClusterReport, ClientError> {
+        self.get(&["v1", "cluster"], &()).await
+    }
+
     /// Has the answering server read everything that it stores, and put right what it finds damaged.
     ///
     /// # Errors

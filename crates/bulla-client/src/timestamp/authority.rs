@@ -4,16 +4,18 @@ use std::cell::Cell;
 
 use der::{Tag, TagNumber};
 use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, SignatureVerificationAlgorithm, TrustAnchor, UnixTime};
-use sha2::{Digest, Sha256, Sha384, Sha512};
-use webpki::{EndEntityCert, ExtendedKeyUsageValidator, KeyPurposeIdIter, KeyUsage, anchor_from_trusted_cert, ring};
+use rustls_pki_types::{CertificateDer, TrustAnchor, UnixTime, alg_id};
+use webpki::{EndEntityCert, ExtendedKeyUsageValidator, KeyPurposeIdIter, KeyUsage, anchor_from_trusted_cert};
 
+use super::algorithms::{self, Hash};
 use super::elements::{Elements, Malformed, context};
-use super::reply::SHA256;
 
 /// The certificates from which those of an authority's signers must descend.
 #[derive(Debug, Clone)]
-pub struct TimestampAuthority(Vec<TrustAnchor<'static>>);
+pub struct TimestampAuthority {
+    certificates: Vec<CertificateDer<'static>>,
+    anchors: Vec<TrustAnchor<'static>>,
+}
 
 /// Why a timestamp is not believed to be of an authority.
 #[derive(Debug, thiserror::Error)]
@@ -24,15 +26,33 @@ pub enum AuthorityError {
     /// The signer's certificate is not in the reply, although the query asked for it.
     #[error("the timestamp comes without the certificate of its signer")]
     WithoutCertificate,
-    /// None of the certificates in it descends from the authority's for timestamps, at the time that is stated.
-    #[error("the timestamp comes with no certificate for timestamps of this authority that was valid then")]
+    /// None of the certificates in it descends from the authority's for timestamps, at the time that is stated; or
+    /// an algorithm is not supported.
+    #[error("{}", untrusted(.0))]
     Untrusted(#[source] webpki::Error),
     /// What is signed is not the content.
     #[error("the timestamp was changed after it was signed")]
     OtherContent,
     /// No certified key made the signature.
-    #[error("the signature of the timestamp is not of the authority's signer, or of a kind that is not known here")]
+    #[error("the signature of the timestamp is not of the authority's signer")]
     BadSignature,
+}
+
+fn untrusted(error: &webpki::Error) -> &'static str {
+    match error {
+        webpki::Error::UnsupportedSignatureAlgorithmContext(_)
+        | webpki::Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
+            "the timestamp or its certificate is signed with an unsupported algorithm; supported are RSA of 2048 to 8192 bits with \
+             SHA-256 to SHA-512, ECDSA over P-256, P-384 and P-521 with SHA-2, and Ed25519"
+        }
+        _ => "the timestamp comes with no certificate for timestamps of this authority that was valid then",
+    }
+}
+
+fn unsupported() -> AuthorityError {
+    let context =
+        webpki::UnsupportedSignatureAlgorithmContext { signature_algorithm_id: vec![], supported_algorithms: vec![] };
+    AuthorityError::Untrusted(webpki::Error::UnsupportedSignatureAlgorithmContext(context))
 }
 
 impl TimestampAuthority {
@@ -46,7 +66,7 @@ impl TimestampAuthority {
         let anchor = |one| anchor_from_trusted_cert(one).map(|anchor| anchor.to_owned());
         let anchors = certificates.iter().map(anchor).collect::<Result<Vec<_>, _>>();
         match anchors {
-            Ok(anchors) if !anchors.is_empty() => Ok(TimestampAuthority(anchors)),
+            Ok(anchors) if !anchors.is_empty() => Ok(TimestampAuthority { certificates, anchors }),
             _ => Err(AuthorityError::NoCertificate),
         }
     }
@@ -55,12 +75,23 @@ impl TimestampAuthority {
         let certificates: Vec<_> = signed.certificates.iter().map(|one| CertificateDer::from(one.as_slice())).collect();
         let time = UnixTime::since_unix_epoch(std::time::Duration::from_secs(time_s));
         // Which of them is the signer's, its name and number would say. The signature says it better.
-        let (mut untrusted, mut unsigned) = (None, None);
+        let (mut untrusted, mut unsigned, known) = (None, None, algorithms::of_certificates());
         for certificate in &certificates {
             let certified = EndEntityCert::try_from(certificate).and_then(|one| {
-                let usage = Usage::default();
-                let known = webpki::ALL_VERIFICATION_ALGS;
-                one.verify_for_usage(known, &self.0, &certificates, time, usage, None, None)?;
+                let verify = |anchors, between| {
+                    one.verify_for_usage(&known, anchors, between, time, Usage::default(), None, None).map(drop)
+                };
+                if !self.certificates.contains(certificate) {
+                    verify(&self.anchors, &certificates)?;
+                    return Ok(one);
+                }
+                // A given certificate needs no issuer. Its dates are checked first, then whether it is a CA's, then its usage.
+                let names_usage = certificate.windows(TIME_STAMPING.len()).any(|bytes| bytes == TIME_STAMPING);
+                match verify(&[], &[]) {
+                    Ok(()) | Err(webpki::Error::UnknownIssuer) => {}
+                    Err(webpki::Error::CaUsedAsEndEntity) if names_usage => {}
+                    Err(error) => return Err(error),
+                }
                 Ok(one)
             });
             match certified.map(|signer| signed.verify(&signer)) {
@@ -97,20 +128,14 @@ impl ExtendedKeyUsageValidator for Usage {
 pub(super) struct Signed {
     content: Vec<u8>,
     certificates: Vec<Vec<u8>>,
-    /// Of the content, and of the attributes.
-    digest: Hash,
+    /// Of the content, and of the attributes; `None` if it is not supported.
+    digest: Option<Hash>,
+    is_pss: bool,
     /// What the attributes say that the content hashes to.
     content_digest: Vec<u8>,
     /// The attributes, as they are signed.
     attributes: Vec<u8>,
     signature: Vec<u8>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Hash {
-    Sha256,
-    Sha384,
-    Sha512,
 }
 
 impl Signed {
@@ -137,8 +162,8 @@ impl Signed {
         let signer = Signer::parse(signers.sequence()?)?;
         // RFC 3161: the authority's signature, and no other.
         signers.end()?;
-        let Signer { digest, content_digest, attributes, signature } = signer;
-        Ok(Signed { content: content.to_vec(), certificates, digest, content_digest, attributes, signature })
+        let Signer { digest, is_pss, content_digest, attributes, signature } = signer;
+        Ok(Signed { content: content.to_vec(), certificates, digest, is_pss, content_digest, attributes, signature })
     }
 
     pub(super) fn content(&self) -> &[u8] {
@@ -146,18 +171,29 @@ impl Signed {
     }
 
     fn verify(&self, signer: &EndEntityCert<'_>) -> Result<(), AuthorityError> {
-        if self.digest.of(&self.content) != self.content_digest {
+        let digest = self.digest.ok_or_else(unsupported)?;
+        if digest.of(&self.content) != self.content_digest {
             return Err(AuthorityError::OtherContent);
         }
-        let signed = |kind: &&dyn SignatureVerificationAlgorithm| {
-            signer.verify_signature(*kind, &self.attributes, &self.signature).is_ok()
-        };
-        if self.digest.signatures().iter().any(signed) { Ok(()) } else { Err(AuthorityError::BadSignature) }
+        // A signature is only called wrong by an algorithm that could have made it. PSS has more parameters than are tried.
+        let mut is_wrong = false;
+        for algorithm in digest.algorithms() {
+            match signer.verify_signature(algorithm, &self.attributes, &self.signature) {
+                Ok(()) => return Ok(()),
+                Err(webpki::Error::InvalidSignatureForPublicKey) => {
+                    let is_rsa = algorithm.public_key_alg_id() == alg_id::RSA_ENCRYPTION;
+                    is_wrong |= !is_rsa || (!self.is_pss && (256..=1024).contains(&self.signature.len()));
+                }
+                Err(_) => {}
+            }
+        }
+        Err(if is_wrong { AuthorityError::BadSignature } else { unsupported() })
     }
 }
 
 struct Signer {
-    digest: Hash,
+    digest: Option<Hash>,
+    is_pss: bool,
     content_digest: Vec<u8>,
     attributes: Vec<u8>,
     signature: Vec<u8>,
@@ -167,16 +203,16 @@ impl Signer {
     fn parse(mut signer: Elements<'_>) -> Result<Signer, Malformed> {
         signer.small_integer()?;
         signer.whole()?; // Whose it is.
-        let digest = Hash::of_oid(signer.sequence()?.inside(Tag::ObjectIdentifier)?)?;
+        let digest = Hash::of_oid(signer.sequence()?.inside(Tag::ObjectIdentifier)?);
         let mut attributes = signer.whole()?.to_vec();
         // They travel as [0] and are signed as the SET that they are.
         if std::mem::replace(attributes.first_mut().ok_or(Malformed)?, SET_BYTE) != CONTEXT_0_BYTE {
             return Err(Malformed);
         }
-        signer.sequence()?; // The kind of signature: the key and the digest leave one.
+        let is_pss = signer.sequence()?.expect_oid(RSA_PSS).is_ok();
         let signature = signer.inside(Tag::OctetString)?.to_vec();
         let content_digest = content_digest(&attributes)?;
-        Ok(Signer { digest, content_digest, attributes, signature })
+        Ok(Signer { digest, is_pss, content_digest, attributes, signature })
     }
 }
 
@@ -198,35 +234,6 @@ fn content_digest(attributes: &[u8]) -> Result<Vec<u8>, Malformed> {
     digest.filter(|_| is_tst_info).ok_or(Malformed)
 }
 
-impl Hash {
-    fn of_oid(oid: &[u8]) -> Result<Hash, Malformed> {
-        match oid {
-            SHA256 => Ok(Hash::Sha256),
-            SHA384 => Ok(Hash::Sha384),
-            SHA512 => Ok(Hash::Sha512),
-            _ => Err(Malformed),
-        }
-    }
-
-    fn of(self, bytes: &[u8]) -> Vec<u8> {
-        match self {
-            Hash::Sha256 => Sha256::digest(bytes).to_vec(),
-            Hash::Sha384 => Sha384::digest(bytes).to_vec(),
-            Hash::Sha512 => Sha512::digest(bytes).to_vec(),
-        }
-    }
-
-    /// The kinds of signature that use it; a key fits at most one.
-    fn signatures(self) -> Vec<&'static dyn SignatureVerificationAlgorithm> {
-        match self {
-            Hash::Sha256 => vec![ring::RSA_PKCS1_2048_8192_SHA256, ring::ECDSA_P256_SHA256, ring::ECDSA_P384_SHA256],
-            Hash::Sha384 => vec![ring::RSA_PKCS1_2048_8192_SHA384, ring::ECDSA_P384_SHA384, ring::ECDSA_P256_SHA384],
-            // RFC 8419: Ed25519 goes with SHA-512.
-            Hash::Sha512 => vec![ring::RSA_PKCS1_2048_8192_SHA512, ring::ED25519],
-        }
-    }
-}
-
 const SET_BYTE: u8 = 0x31;
 const CONTEXT_0_BYTE: u8 = 0xa0;
 /// 1.2.840.113549.1.7.2
@@ -237,9 +244,7 @@ const TST_INFO: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x09, 0x10, 
 const CONTENT_TYPE: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x09, 0x03];
 /// 1.2.840.113549.1.9.4
 const MESSAGE_DIGEST: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x09, 0x04];
-/// 2.16.840.1.101.3.4.2.2
-const SHA384: &[u8] = &[0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, 0x02];
-/// 2.16.840.1.101.3.4.2.3
-const SHA512: &[u8] = &[0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, 0x03];
+/// 1.2.840.113549.1.1.10
+const RSA_PSS: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x0a];
 /// 1.3.6.1.5.5.7.3.8, id-kp-timeStamping
 const TIME_STAMPING: &[u8] = &[0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x03, 0x08];

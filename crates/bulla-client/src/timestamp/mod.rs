@@ -9,9 +9,10 @@
 //! **Invariant:** a [`Timestamp`] in hand says yes to nothing by itself. What it stamps, which query it answers and who
 //! signed it are three questions, each asked with what the caller has from elsewhere.
 //!
-//! It reads DER, not BER, and knows the signatures that TLS knows: RSA, ECDSA over P-256 and P-384, and Ed25519. That
+//! It reads DER, not BER, and knows RSA of 2,048 to 8,192 bits, ECDSA over P-256, P-384 and P-521, and Ed25519. That
 //! the signer's certificate was revoked, it does not notice; `openssl ts -verify` with a list of those does.
 
+mod algorithms;
 mod authority;
 mod client;
 mod elements;

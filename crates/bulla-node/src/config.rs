@@ -18,10 +18,12 @@ mod lines;
 mod nearest;
 mod nodes;
 pub(crate) mod options;
+mod paths;
 mod problem;
 #[cfg(test)]
 mod refusals;
 mod sections;
+mod server;
 #[cfg(test)]
 mod tests;
 mod timestamp;
@@ -37,11 +39,13 @@ use document::Document;
 use findings::Findings;
 
 pub use address::{Address, AddressError};
+pub use paths::{PathError, local_path};
 pub use problem::{ConfigError, Problem};
 pub use sections::{
     AccessSection, LedgerSection, LimitsSection, PeerSection, RaftSection, Require, ScrubSection, SealSection,
     StorageSection,
 };
+pub use server::{EntriesAccess, ServerConfig};
 
 /// The servers of one ledger and what they agree to keep to: a `cluster.toml`, as meant.
 ///
@@ -102,7 +106,7 @@ pub struct ClusterWitness {
 /// A timestamping authority (RFC 3161): the `[timestamp]` of the file, as meant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterTimestamp {
-    /// Where it is asked, `http://host` or `https://host`, perhaps with a port and a path.
+    /// Where it is asked, `http://host` or `https://host`, perhaps with a login (`user:password@`), a port and a path.
     pub url: String,
     /// The file with its certificate, in PEM; without one, replies are kept whose signatures nobody here checked.
     /// [`ClusterConfig::load`] makes a relative one relative to the file.
@@ -121,27 +125,13 @@ pub struct Ports {
 }
 
 impl ClusterConfig {
-    /// Reads and checks the file at `path`; relative data directories are taken relative to it.
+    /// Reads and checks the file at `path`; relative paths in it start at its directory. [`ServerConfig::load`] has
+    /// the remaining settings too.
     ///
     /// # Errors
     /// [`ConfigError::Unreadable`], or [`ConfigError::Refused`] with every problem found.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        let text = std::fs::read_to_string(path)
-            .map_err(|source| ConfigError::Unreadable { path: path.to_path_buf(), source })?;
-        let mut config =
-            read(&text).map_err(|problems| ConfigError::Refused { path: Some(path.to_path_buf()), problems })?;
-        let base = path.parent().unwrap_or(Path::new(""));
-        for node in &mut config.nodes {
-            node.data = base.join(&node.data);
-        }
-        if let Some(certificate) = config.timestamp.as_mut().and_then(|timestamp| timestamp.certificate.as_mut()) {
-            *certificate = base.join(&certificate);
-        }
-        let AccessSection { tokens, certificate, key, .. } = &mut config.access;
-        for path in [tokens, certificate, key].into_iter().flatten() {
-            *path = base.join(&path);
-        }
-        Ok(config)
+        ServerConfig::load(path).map(|config| config.cluster)
     }
 
     /// A cluster on this machine, for demonstrations and tests: one server for each of `ports`,
@@ -227,11 +217,12 @@ impl FromStr for ClusterConfig {
 
     /// Reads and checks the text of a `cluster.toml`; relative data directories stay as written.
     fn from_str(text: &str) -> Result<Self, ConfigError> {
-        read(text).map_err(|problems| ConfigError::Refused { path: None, problems })
+        read(text, None).map(|config| config.cluster).map_err(|problems| ConfigError::Refused { path: None, problems })
     }
 }
 
-fn read(text: &str) -> Result<ClusterConfig, Vec<Problem>> {
+/// With a `base`, paths are resolved against it; without one they stay as written.
+fn read(text: &str, base: Option<&Path>) -> Result<ServerConfig, Vec<Problem>> {
     let mean = |document: Document| {
         let Document { file, lines } = document;
         let mut findings = Findings::new(lines);
@@ -240,8 +231,10 @@ fn read(text: &str) -> Result<ClusterConfig, Vec<Problem>> {
         let witnesses = witnesses::check(&file.witness, &nodes, &mut findings);
         let timestamp = file.timestamp.as_ref().and_then(|section| timestamp::check(section, &mut findings));
         limits::check(&file, &mut findings);
-        access::check(&file.access, &nodes, &mut findings);
-        findings.unless_any(ClusterConfig {
+        let AccessFile { tokens, certificate, key, insecure, entries } = file.access;
+        let access = AccessSection { tokens, certificate, key, insecure };
+        access::check(&access, &nodes, &mut findings);
+        let mut cluster = ClusterConfig {
             ledger: file.ledger,
             nodes,
             witnesses,
@@ -252,8 +245,12 @@ fn read(text: &str) -> Result<ClusterConfig, Vec<Problem>> {
             storage: file.storage,
             peer: file.peer,
             scrub: file.scrub,
-            access: file.access,
-        })
+            access,
+        };
+        if let Some(base) = base {
+            paths::resolve_all(&mut cluster, base, &mut findings);
+        }
+        findings.unless_any(ServerConfig { cluster, entries })
     };
     document::read(text).and_then(mean).map_err(|mut problems| {
         problems.sort_by_key(|problem| problem.line);
@@ -286,7 +283,18 @@ struct ClusterFile {
     #[serde(default)]
     scrub: ScrubSection,
     #[serde(default)]
-    access: AccessSection,
+    access: AccessFile,
+}
+
+/// `[access]` as written.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct AccessFile {
+    tokens: Option<PathBuf>,
+    certificate: Option<PathBuf>,
+    key: Option<PathBuf>,
+    insecure: bool,
+    entries: Option<EntriesAccess>,
 }
 
 /// A `[[node]]` as written. Nothing of it can be left out.
@@ -355,6 +363,7 @@ impl From<&ClusterConfig> for ClusterFile {
             certificate: timestamp.certificate.as_ref().map(|path| path.to_string_lossy().into_owned()),
             every_s: timestamp.every_s,
         };
+        let AccessSection { tokens, certificate, key, insecure } = config.access.clone();
         ClusterFile {
             ledger: config.ledger.clone(),
             node: config.nodes.iter().map(node).collect(),
@@ -366,7 +375,7 @@ impl From<&ClusterConfig> for ClusterFile {
             storage: config.storage.clone(),
             peer: config.peer.clone(),
             scrub: config.scrub.clone(),
-            access: config.access.clone(),
+            access: AccessFile { tokens, certificate, key, insecure, entries: None },
         }
     }
 }

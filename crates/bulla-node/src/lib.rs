@@ -1,6 +1,7 @@
 //! A bulla node in your process: open, submit, read, prove, watch, shut down.
 #![doc = include_str!("../DESIGN.md")]
 
+mod clock;
 pub mod config;
 mod found;
 mod members;
@@ -26,7 +27,8 @@ pub use bulla_storage::{
     Annex, Answer, AuditedBlock, Batch, Belonging, BlockFiles, BlockView, CertificateAnswer, ClosedTable, EncodedBatch,
     Entry, FileBytes, Finding, HistoryPiece, Holding, Identity, Incident, Item, Ledger, Progress, QuarantineReason,
     ReadOnlyStore, ReceiptAnswer, RecordView, Remedy, ScrubStep, StateAnswer, StorageError, Store, StoreOptions,
-    TILE_WIDTH, TableInfo, TableState, TableView, Verified, WaitingTable, forget_pages, policy_of, read_ahead,
+    TILE_WIDTH, TableInfo, TableState, TableView, Verified, WaitingTable, directory_contents, forget_pages, policy_of,
+    read_ahead,
 };
 pub use found::{FoundError, found, go_on, join};
 pub use members::{Member, MembersError};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use bulla_consensus::{
     Clock, ClusterStatus, ErasureStatus, Event, HandOverError, IncidentReport, LogLoad, Member, MemberChange,
@@ -18,6 +18,7 @@ use bulla_storage::{
 use tokio::sync::broadcast;
 use uuid::Uuid;
 
+use crate::clock::{GuardedClock, system_us};
 use crate::found::found;
 use crate::opening::{OpenError, check_alone, check_disk, check_members, check_rules, check_whose};
 use crate::options::NodeOptions;
@@ -61,6 +62,7 @@ struct Inner {
     store: Arc<Store>,
     member: Member,
     clock: Clock,
+    guarded: Arc<GuardedClock>,
     recovered: Recovered,
 }
 
@@ -119,7 +121,7 @@ impl Node {
                 if !has_peers {
                     return Ok(Store::open(data_dir, &identity, store_options)?);
                 }
-                let store = Store::open_or_rebuild(data_dir, &identity, store_options, system_clock_us())?;
+                let store = Store::open_or_rebuild(data_dir, &identity, store_options, system_us())?;
                 check_disk(&options, &store)?;
                 Ok(store)
             };
@@ -128,10 +130,13 @@ impl Node {
         };
         let blocks = store.ledger().durable().height.map_or(0, |height| height + 1);
         let recovered = Recovered { blocks, leaves: store.ledger().size(), took: started.elapsed() };
-        let clock: Clock = Arc::new(system_clock_us);
+        let guarded = Arc::new(GuardedClock::new());
+        let (read, weak) = (guarded.clone(), Arc::downgrade(&store));
+        let clock: Clock =
+            Arc::new(move || read.now_us(|| weak.upgrade().map_or(0, |store| store.ledger().last_time_us())));
         let settings = options.settings(clock.clone());
         let member = Member::open(settings, store.clone(), transport).await.map_err(OpenError::Consensus)?;
-        Ok(Node(Arc::new(Inner { options, store, member, clock, recovered })))
+        Ok(Node(Arc::new(Inner { options, store, member, clock, guarded, recovered })))
     }
 
     /// Opens a ledger with one server; the first time, founds it. Takes a data directory, or options for one.
@@ -170,7 +175,7 @@ impl Node {
     /// # Errors
     /// [`StorageError::NotLost`] when the directory holds the log of a server that the others did not refuse.
     pub fn replace(data_dir: &Path) -> Result<(), StorageError> {
-        bulla_storage::replace(data_dir, system_clock_us())
+        bulla_storage::replace(data_dir, system_us())
     }
 
     /// What the transport's answering half hands arriving requests to.
@@ -247,6 +252,19 @@ impl Node {
     /// [`StorageError`] when the operating system does not say.
     pub fn disk_free_bytes(&self) -> Result<u64, StorageError> {
         self.0.store.free_bytes()
+    }
+
+    /// How many more files that disk can hold; `None` if its file system has no such limit.
+    ///
+    /// # Errors
+    /// [`StorageError`] when the operating system does not say.
+    pub fn disk_free_inodes(&self) -> Result<Option<u64>, StorageError> {
+        self.0.store.free_inodes()
+    }
+
+    /// Whether this node takes no part because its data directory is a copy, which may be an old one.
+    pub fn is_copy(&self) -> bool {
+        self.0.member.is_copy()
     }
 
     /// How long the Raft log is, and the files that lie in the data directory itself; blocks are not among them.
@@ -435,6 +453,18 @@ impl Node {
         (self.0.clock)()
     }
 
+    /// By how much the system clock has jumped ahead of [`Node::now_us`]. A jump of more than an hour is ignored until it has
+    /// lasted ten minutes; at all other times this is zero.
+    pub fn clock_jump(&self) -> Duration {
+        self.now_us();
+        Duration::from_micros(self.0.guarded.doubted_us())
+    }
+
+    /// By how much the ledger's time is ahead of this node's clock. New records get the ledger's time until the clock reaches it.
+    pub fn ledger_time_ahead(&self) -> Duration {
+        Duration::from_micros(self.ledger().last_time_us().saturating_sub(self.now_us()))
+    }
+
     /// What happens from now on. Whoever is more than 1,024 events behind misses some, so to follow the records let events
     /// only wake you, and read on from where you were:
     ///
@@ -499,9 +529,4 @@ impl Node {
             Err(error) => tracing::error!(%error, "storing the newest seals and rows ended early"),
         }
     }
-}
-
-fn system_clock_us() -> u64 {
-    let since_1970 = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("the clock is set after 1970");
-    since_1970.as_micros() as u64
 }

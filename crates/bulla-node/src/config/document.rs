@@ -12,7 +12,9 @@ use toml::de::{DeArray, DeTable, DeValue, Deserializer};
 
 use super::lines::{Lines, line_of};
 use super::nearest::nearest;
-use super::{AccessSection, ClusterConfig, ClusterFile, ClusterTimestamp, ClusterWitness, Ports, Problem};
+use super::{
+    AccessSection, ClusterConfig, ClusterFile, ClusterTimestamp, ClusterWitness, Ports, Problem, ServerConfig,
+};
 
 /// A file as written, and where it says what.
 pub(super) struct Document {
@@ -29,7 +31,7 @@ pub(super) fn read(text: &str) -> Result<Document, Vec<Problem>> {
     let mut root = root.into_inner();
     let lines = Lines::of(text, &root);
 
-    let sample_text = sample().to_toml();
+    let sample_text = ServerConfig::new(sample()).to_toml();
     let sample = DeTable::parse(&sample_text).expect("what we write is TOML").into_inner();
     let mut reader = Reader { text, sample_text: &sample_text, problems: Vec::new() };
     reader.hold_root(&mut root, &sample);

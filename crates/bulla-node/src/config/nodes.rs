@@ -80,6 +80,11 @@ fn one(place: usize, section: &NodeSection, findings: &mut Findings) -> Option<C
 }
 
 fn address(place: usize, key: &str, text: &str, findings: &mut Findings) -> Option<Address> {
+    if let Some((scheme, rest)) = text.split_once("://") {
+        let remedy = format!("leave out {scheme}:// and write {:?}", rest.trim_end_matches('/'));
+        findings.add(&[&at(place, key)], format!("{key} = {text:?} is a URL, not a host and a port"), remedy);
+        return None;
+    }
     let parsed = text.parse();
     if let Err(error) = &parsed {
         findings.add(

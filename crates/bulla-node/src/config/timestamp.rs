@@ -8,10 +8,11 @@ use super::{ClusterTimestamp, TimestampSection};
 
 /// The authority that a section means; none when what it says is found wrong.
 pub(super) fn check(section: &TimestampSection, findings: &mut Findings) -> Option<ClusterTimestamp> {
-    if !is_http(&section.url) {
+    let url = without_login(&section.url);
+    if !is_http(&url) {
         findings.add(
             &["timestamp.url"],
-            format!("url = {:?} is no URL of a timestamping authority", section.url),
+            format!("url = {url:?} is no URL of a timestamping authority"),
             "write http://host or https://host, perhaps with a port and a path; what is sent is a hash and what is \
              answered is signed, so either will do",
         );
@@ -30,11 +31,25 @@ pub(super) fn check(section: &TimestampSection, findings: &mut Findings) -> Opti
             format!("choose 1 to {EVERY_S_MAX}"),
         );
     }
-    is_http(&section.url).then(|| ClusterTimestamp {
+    is_http(&url).then(|| ClusterTimestamp {
         url: section.url.clone(),
         certificate: section.certificate.as_ref().map(PathBuf::from),
         every_s: section.every_s,
     })
+}
+
+impl ClusterTimestamp {
+    /// The URL without its login, for logs and status pages.
+    #[must_use]
+    pub fn public_url(&self) -> String {
+        without_login(&self.url)
+    }
+}
+
+fn without_login(url: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
+    let authority = &rest[..rest.find('/').unwrap_or(rest.len())];
+    format!("{scheme}://{}", &rest[authority.rfind('@').map_or(0, |at| at + 1)..])
 }
 
 /// 31 days. Whoever wants fewer timestamps than that wants none.

@@ -70,11 +70,35 @@ async fn a_server_with_a_full_disk_does_not_lead_and_writes_are_refused_once_mos
     until("they are sealed", async || cluster.client().receipt(recorded.record_id, false).await.ok()).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_runs_out_of_inodes_refuses_writes_and_answers_reads() {
+    let Some(unshare) = own_mounts().await else { return };
+    let mut cluster = ProcessCluster::prepare(PROGRAM, 1).await;
+    let mut config = cluster.config().clone();
+    (config.seal.bytes_max, config.storage.disk_reserve_bytes) = (4 * MIB as u32, RESERVE_BYTES);
+    cluster.configure(1, &config);
+    let filler = start_on_small_disk(&mut cluster, unshare, 1).await.join("filler");
+    let client = Client::new(ClientOptions { attempts_max: 1, ..ClientOptions::new(cluster.urls()) }).unwrap();
+    enroll(&client, 1).await.unwrap();
+
+    (0..900).for_each(|number| std::fs::create_dir_all(filler.join(number.to_string())).unwrap());
+    let refused = until("writes are refused", async || enroll(&client, 2).await.err()).await;
+    let ClientError::Refused(problem) = refused else { panic!("{refused:?}") };
+    assert!(problem.status == 507 && problem.detail.contains("inodes"), "{problem:?}");
+    client.party(&party(1)).await.expect("reads go on");
+    assert!(
+        bulla_tests::http::get(&cluster.urls()[0], "/metrics", &[]).await.text().contains("\nbulla_disk_free_inodes{")
+    );
+
+    std::fs::remove_dir_all(filler).unwrap();
+    until("writes are taken again", async || enroll(&client, 3).await.ok()).await;
+}
+
 /// Starts a server on a disk of its own, and returns where others reach that: through the process.
 async fn start_on_small_disk(cluster: &mut ProcessCluster, unshare: &[&str], node_id: u64) -> PathBuf {
     let data = cluster.config().nodes[node_id as usize - 1].data.display().to_string();
     let script = format!(
-        r#"cp -a "{data}" kept-{node_id} && mount -t tmpfs -o size={DISK_BYTES} tmpfs "{data}" && cp -a kept-{node_id}/. "{data}" && exec "$@""#
+        r#"cp -a "{data}" kept-{node_id} && mount -t tmpfs -o size={DISK_BYTES},nr_inodes=1000 tmpfs "{data}" && cp -a kept-{node_id}/. "{data}" && exec "$@""#
     );
     cluster.start_server_through(&[unshare, &["sh", "-c", &script, "sh"]].concat(), node_id).await;
     PathBuf::from(format!("/proc/{}/root{data}", cluster.pid(node_id)))

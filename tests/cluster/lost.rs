@@ -86,7 +86,7 @@ async fn a_ledger_whose_servers_are_all_destroyed_goes_on_from_its_backup_and_ol
     // A promise outlives the keys that signed it.
     write(&cluster, "new-receipt", &receipt(&client, first.record_id).await);
     let kept = ["promise", "verify", "promise", "--receipt", "new-receipt", "--policy", "new-policy"];
-    assert_eq!(cluster.run(&kept).await.status.code(), Some(1), "no server of now promised it");
+    assert_eq!(cluster.run(&kept).await.status.code(), Some(2), "no server of now promised it");
     let told = cluster.succeed(&[&kept[..], &["--earlier-policy", "old-policy"]].concat()).await;
     assert!(told.contains("kept: "), "{told}");
 

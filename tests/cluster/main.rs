@@ -2,12 +2,14 @@
 
 mod backing_up;
 mod bench;
+mod command_line;
 mod disks;
 mod embedded;
 mod erasing;
 mod fenced;
 mod fenced_process;
 mod founding;
+mod http_answers;
 mod leading;
 mod lost;
 mod measured;

@@ -121,7 +121,11 @@ async fn the_program_gets_and_verifies(cluster: &ProcessCluster, certificate: &P
     let said = String::from_utf8(output.stdout).unwrap();
     assert!(output.status.success() && said.contains("signed under the authority's certificate"), "{said}");
     assert!(said.contains("no witness was asked for"), "{said}");
-    assert_eq!(verify(strange).await.status.code(), Some(1));
+    assert_eq!(verify(strange).await.status.code(), Some(2));
+    let signer = certificate.with_file_name("signer.pem");
+    let printed = got["verify"][1].as_str().unwrap().replace("AUTHORITY.pem", signer.to_str().unwrap());
+    let ran = std::process::Command::new("sh").args(["-c", &printed]).current_dir(directory).output().unwrap();
+    assert!(printed.contains("-attime") && ran.status.success(), "{printed}: {ran:?}");
     let text = std::fs::read_to_string(directory.join(&seal)).unwrap();
     std::fs::write(directory.join(&seal), format!("{text}— a.stranger AAAAAAAA\n")).unwrap();
     let output = verify(certificate).await;
@@ -230,4 +234,24 @@ async fn a_scrub_sets_a_damaged_timestamp_aside_and_leaves_that_of_a_stranger_to
     believe(&mut cluster, responder.authority()).await;
     let from = Some(proven.sealed.checkpoint.size);
     until("another timestamp covers what that one did", async || client.timestamp(from).await.ok()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_reaches_the_authority_and_nobody_else() {
+    use tokio::io::{AsyncBufReadExt, BufReader};
+    let authority = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut cluster = ProcessCluster::prepare(PROGRAM, 1).await;
+    let (path, address) = (cluster.directory().join("cluster.toml"), authority.local_addr().unwrap());
+    let section = format!("\n[timestamp]\nurl = 'http://ada:s3cr%40t@{address}/tsa'\n");
+    std::fs::write(&path, std::fs::read_to_string(&path).unwrap() + &section).unwrap();
+    cluster.start_server(1).await;
+    enroll(&cluster.client(), "Ada Byron").await;
+    let logged_in = async {
+        let mut lines = BufReader::new(authority.accept().await.unwrap().0).lines();
+        while lines.next_line().await.unwrap().unwrap() != "authorization: Basic YWRhOnMzY3JAdA==" {}
+    };
+    tokio::time::timeout(bulla_tests::embedded::PATIENCE, logged_in).await.unwrap();
+    until("it tells of the failure", async || cluster.log(1).contains("does not stamp").then_some(())).await;
+    let status = cluster.succeed(&["--json", "cluster", "status"]).await;
+    assert!(status.contains(&format!("http://{address}/tsa")) && !(status + &cluster.log(1)).contains("s3cr"));
 }

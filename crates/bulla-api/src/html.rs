@@ -1,11 +1,10 @@
 //! What all pages for people have in common: how they are asked for and begin, and that no text in them becomes markup.
 
 use axum::http::HeaderMap;
-use axum::http::header::ACCEPT;
 
 /// Whether a request is for a page, as that of a person's browser is.
 pub(crate) fn is_wanted(headers: &HeaderMap) -> bool {
-    headers.get(ACCEPT).and_then(|value| value.to_str().ok()).is_some_and(|accepts| accepts.contains("text/html"))
+    crate::accept::accepts(headers, "text/html")
 }
 
 /// A page up to its heading, which is its title too.

@@ -6,6 +6,7 @@ pub mod keygen;
 pub mod peer;
 pub mod ports;
 
+mod accept;
 mod access;
 mod administered;
 mod bench;
@@ -13,8 +14,10 @@ mod cli;
 mod counted;
 mod demo;
 mod drill;
+mod files;
 mod html;
 mod import;
+mod logging;
 mod sample;
 mod scratch;
 mod seals;

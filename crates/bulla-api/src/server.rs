@@ -9,13 +9,13 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use bulla_node::config::{Address, ClusterConfig, ClusterNode};
+use bulla_node::config::{Address, ClusterConfig, ClusterNode, EntriesAccess, ServerConfig};
 use bulla_node::{Identity, NoPeers, Node, NodeOptions, Transport};
 use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::access::{Access, end_of};
+use crate::access::{Access, Role, end_of};
 use crate::administered::follow_tokens;
 use crate::cli::{Failure, chain};
 use crate::http::{HttpServer, router_with};
@@ -40,9 +40,10 @@ impl Server {
     ///
     /// # Errors
     /// When it cannot run as the configuration has it; the message says what to do.
-    pub(crate) async fn open(config: &ClusterConfig, me: &ClusterNode, identity: &Identity) -> Result<Server, Failure> {
+    pub(crate) async fn open(all: &ServerConfig, me: &ClusterNode, identity: &Identity) -> Result<Server, Failure> {
+        let config = &all.cluster;
         let security = security(config, me, identity)?;
-        let access = Access { peers_end: security.certificate().and_then(end_of), ..access(config, me)? };
+        let access = Access { peers_end: security.certificate().and_then(end_of), ..access(all, me)? };
 
         let http = Port::take(&me.http, "clients").await?;
         let peers = Port::take(&me.peer, "the other servers").await?;
@@ -54,8 +55,8 @@ impl Server {
     ///
     /// # Errors
     /// As [`Server::open`].
-    pub(crate) async fn open_alone(config: &ClusterConfig, me: &ClusterNode) -> Result<Server, Failure> {
-        let access = access(config, me)?;
+    pub(crate) async fn open_alone(all: &ServerConfig, me: &ClusterNode) -> Result<Server, Failure> {
+        let (config, access) = (&all.cluster, access(all, me)?);
         let http = Port::take(&me.http, "clients").await?;
         let node = open_node(config, me, Arc::new(NoPeers)).await?;
         Server::serve(config, me, node, access, http, None)
@@ -112,13 +113,24 @@ fn security(config: &ClusterConfig, me: &ClusterNode, identity: &Identity) -> Re
 }
 
 /// Who may call, unless others may read the keys with which this server signs: then nothing that it says proves anything.
-fn access(config: &ClusterConfig, me: &ClusterNode) -> Result<Access, Failure> {
-    let opened = check_private(&me.data).and_then(|()| Access::open(config, me));
+fn access(config: &ServerConfig, me: &ClusterNode) -> Result<Access, Failure> {
+    let opened = check_private(&me.data).and_then(|()| Access::open(&config.cluster, me));
     let access = opened.map_err(|error| Failure::could_not(chain(&error)))?;
     if access.tokens.is_none() && !me.http.is_loopback() {
         tracing::warn!(address = %me.http, "whoever reaches this server may do everything, as the configuration has it");
     }
-    Ok(access)
+    if access.tokens.is_some() && config.entries.is_none() {
+        tracing::warn!(
+            "/tile/entries/ gives every record to anybody, without a token; write `entries = \"reader\"` under [access], or \
+             `entries = \"public\"` if that is meant"
+        );
+    }
+    let entries = match config.entries {
+        None | Some(EntriesAccess::Public) => None,
+        Some(EntriesAccess::Reader) => Some(Role::Reader),
+        Some(_) => Some(Role::Auditor),
+    };
+    Ok(Access { entries, ..access })
 }
 
 /// A port that is taken, but for programs that share it (SO_REUSEADDR): of those the first one that listens gets it. Whoever
@@ -238,7 +250,8 @@ mod tests {
         let identity = keygen::install(&keys, me).unwrap();
         let call = || [&me.http, &me.peer].map(|address| TcpStream::connect((address.host(), address.port())).is_ok());
 
-        let mut opens = Box::pin(Server::open(&config, me, &identity));
+        let all = ServerConfig::new(config.clone());
+        let mut opens = Box::pin(Server::open(&all, me, &identity));
         // It has begun to open its data directory, and goes on only when it is polled again.
         assert!(futures::poll!(&mut opens).is_pending());
         let other = TcpSocket::new_v4().unwrap();

@@ -364,7 +364,7 @@ fn who_misses_the_signature_of_a_server_that_came_later_is_told_of_the_earlier_p
         directory.path(),
         &["receipt", "verify", "receipt", "--policy", "now"],
         &expect![[r#"
-        exit 1
+        exit 2
         bulla: receipt proves nothing: the checkpoint does not satisfy the policy: not sealed by all: the signatures of walter are missing; if servers were added or removed since, ask a server for a new one, or give the policy from when it was sealed
     "#]],
     );

@@ -35,6 +35,8 @@ pub(crate) use tokens::{NotAdmitted, Token, Tokens, now};
 pub(crate) struct Access {
     /// The tokens by which callers are known. `None`: everybody may do everything.
     pub(crate) tokens: Option<Arc<Reread<Tokens>>>,
+    /// The role that reading entry bundles needs where there are tokens. `None`: they are public.
+    pub(crate) entries: Option<Role>,
     /// The certificate for TLS. `None`: there is no TLS.
     pub(crate) shown: Option<Arc<Reread<Shown>>>,
     /// Whether this machine alone is to reach the server, as there are no tokens.

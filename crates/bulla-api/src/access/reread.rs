@@ -12,6 +12,10 @@ use crate::keygen::KeyFilesError;
 pub(crate) trait FromFiles: Sized {
     /// Reads them, in the order in which they were named.
     fn read(paths: &[PathBuf]) -> Result<Self, KeyFilesError>;
+    /// What stays in force of `self` when the files cannot be read; `None` for all of it.
+    fn salvage(&self, _paths: &[PathBuf]) -> Option<Self> {
+        None
+    }
     /// Tells the log what is new since `before`.
     fn tell(&self, before: &Self);
 }
@@ -42,7 +46,7 @@ impl<T: FromFiles> Reread<T> {
     }
 
     /// What the files say now. One that cannot be used, because it is half copied perhaps, is reported once, and what was
-    /// said before stays in force.
+    /// said before stays in force, as far as [`FromFiles::salvage`] keeps it.
     pub(crate) fn now(&self) -> Arc<T> {
         self.newest().value.clone()
     }
@@ -58,12 +62,16 @@ impl<T: FromFiles> Reread<T> {
         let mut last = self.last.lock().expect("no panic while files are read");
         if last.stamps != stamps {
             last.stamps = stamps;
-            match T::read(&self.paths) {
-                Ok(value) => {
-                    value.tell(&last.value);
-                    (last.value, last.value_stamps) = (Arc::new(value), last.stamps.clone());
-                }
-                Err(error) => tracing::error!(problem = chain(&error), "a changed file cannot be used"),
+            let read = T::read(&self.paths).map_or_else(
+                |error| {
+                    tracing::error!(problem = chain(&error), "a changed file cannot be used");
+                    last.value.salvage(&self.paths)
+                },
+                Some,
+            );
+            if let Some(value) = read {
+                value.tell(&last.value);
+                (last.value, last.value_stamps) = (Arc::new(value), last.stamps.clone());
             }
         }
         last

@@ -18,7 +18,7 @@ use subtle::ConstantTimeEq;
 use super::Role;
 use super::end::{Reminder, ends_soon};
 use super::reread::FromFiles;
-use crate::keygen::{KeyFilesError, read_private, replace_private};
+use crate::keygen::{KeyFilesError, read_private, read_text, replace_private};
 
 /// All tokens of a ledger, those that ended as well: their names are never given to others.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -168,6 +168,26 @@ impl FromFiles for Tokens {
         })
     }
 
+    /// A refused file that is still TOML can take rights away, but give none.
+    fn salvage(&self, paths: &[PathBuf]) -> Option<Tokens> {
+        #[derive(Deserialize)]
+        struct Listed {
+            role: Role,
+            expires: Time,
+            revoked: Option<toml::Value>,
+            sha256: Digest,
+        }
+        let file: toml::Table = read_text(paths.first()?, ADVICE).ok()?.parse().ok()?;
+        let entries = file.get("token").and_then(toml::Value::as_array).into_iter().flatten();
+        let listed: Vec<Listed> = entries.filter_map(|entry| entry.clone().try_into().ok()).collect();
+        let kept = |token: &Token| {
+            let listed = listed.iter().find(|listed| listed.sha256 == token.sha256 && listed.role == token.role)?;
+            let revoked = token.revoked.or(listed.revoked.as_ref().map(|at| at.clone().try_into().unwrap_or(now())));
+            Some(Token { expires: token.expires.min(listed.expires), revoked, ..token.clone() })
+        };
+        Some(Tokens { all: self.all.iter().filter_map(kept).collect() }).filter(|kept| kept != self)
+    }
+
     fn tell(&self, before: &Tokens) {
         for Token { name, role, revoked, .. } in &self.all {
             let known = before.all.iter().find(|known| known.name == *name);
@@ -274,7 +294,12 @@ mod tests {
         assert!(!fs::read_to_string(&path).unwrap().contains(&secret[6..]));
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
 
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
+        for (given, tightened) in [(0o660, 0o600), (0o440, 0o400)] {
+            fs::set_permissions(&path, fs::Permissions::from_mode(given)).unwrap();
+            assert_eq!(Tokens::load(&path).unwrap(), tokens);
+            assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, tightened);
+        }
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
         let refused = Tokens::load(&path).unwrap_err().to_string();
         assert!(refused.contains("chmod 600"), "{refused}");
     }
@@ -305,5 +330,25 @@ mod tests {
         assert!(followed.now().admit(&ada, at(3)).is_ok());
         Tokens::default().save(&path).unwrap();
         assert_eq!(followed.now().admit(&ada, at(3)), Err(NotAdmitted::Unknown));
+    }
+
+    #[test]
+    fn a_refused_file_still_ends_the_tokens_that_it_revokes_or_lacks() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("tokens.toml");
+        let mut tokens = Tokens::default();
+        let mut create = |name| tokens.create(name, Role::Reader, at(1), at(10)).unwrap();
+        let [ada, bob, eve] = ["ada", "bob", "eve"].map(&mut create);
+        tokens.save(&path).unwrap();
+        let followed = Reread::<Tokens>::open(vec![path.clone()]).unwrap();
+
+        let new = tokens.create("new", Role::Admin, at(1), at(10)).unwrap();
+        tokens.revoke("bob", at(2)).unwrap();
+        tokens.all.retain(|token| token.name != "eve");
+        fs::write(&path, toml::to_string(&tokens).unwrap().replace("role =", "team = 'IT'\nrole =")).unwrap();
+        let now = followed.now();
+        assert!(now.admit(&ada, at(3)).is_ok());
+        assert_eq!(now.admit(&bob, at(3)), Err(NotAdmitted::Revoked { name: "bob".to_owned(), at: at(2) }));
+        assert_eq!([now.admit(&eve, at(3)), now.admit(&new, at(3))], [const { Err(NotAdmitted::Unknown) }; 2]);
     }
 }

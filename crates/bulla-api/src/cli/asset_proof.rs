@@ -8,7 +8,7 @@ use bulla_sealing::{Policy, StateProof};
 use serde_json::json;
 
 use super::certificate::{not_sealed, seal_json, state_json, write};
-use super::exit::proves_nothing;
+use super::exit::{proves_nothing, read_evidence};
 use super::{Exit, Failure, Printer, Servers};
 
 /// Gets what proves the state of an asset, says what that is, and keeps it in a file when one is named.
@@ -35,8 +35,7 @@ pub(crate) fn verify(
     printer: &Printer,
 ) -> Result<Exit, Failure> {
     let policy = servers.policy()?;
-    let text =
-        std::fs::read(file).map_err(|error| Failure::caused(format_args!("cannot read {}", file.display()), &error))?;
+    let text = read_evidence(file, bulla_sealing::STATE_PROOF_BYTES_MAX)?;
     let (asset_id, party_id) =
         asked(&policy, asset, party)?.or_else(|| asset_shown(&text)).unwrap_or((AssetId::NIL, None));
     let proven = verify_asset_proof(&text, &policy, asset_id, party_id).map_err(|error| match error {

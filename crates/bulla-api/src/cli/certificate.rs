@@ -9,10 +9,11 @@ use clap::Subcommand;
 use serde_json::{Value, json};
 
 use super::asset_proof::{Asked, asked};
-use super::exit::proves_nothing;
+use super::exit::{proves_nothing, read_evidence};
 use super::print::{count, print_document};
 use super::receipt::record_json;
 use super::{Exit, Failure, Printer, Servers};
+use crate::logging::note;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CertificateCommand {
@@ -48,10 +49,10 @@ impl CertificateCommand {
                 let GivenCertificate { text, proven, payloads_erased } =
                     client.certificate(&asset, party.as_ref()).await.map_err(not_sealed)?;
                 if payloads_erased > 0 {
-                    eprintln!(
+                    note(&format!(
                         "the server says that the payload of {} was erased; `bulla receipt get` of a record names its notice",
                         count(payloads_erased, "record")
-                    );
+                    ));
                 }
                 match out {
                     None if printer.json() => {
@@ -78,8 +79,7 @@ impl CertificateCommand {
 
 /// Verifies a certificate, and that it is of what was asked about.
 fn verify(file: &Path, policy: &Policy, asked: Option<Asked>) -> Result<ProvenCustody, Failure> {
-    let text =
-        std::fs::read(file).map_err(|error| Failure::caused(format_args!("cannot read {}", file.display()), &error))?;
+    let text = read_evidence(file, bulla_sealing::CERTIFICATE_BYTES_MAX)?;
     let proven = verify_certificate(&text, policy).map_err(|error| proves_nothing(file, &error, error.is_unknown()))?;
     let state = &proven.custody.state;
     match asked {
@@ -152,7 +152,7 @@ pub(super) fn seal_json(verified: &VerifiedStates) -> Value {
 }
 
 pub(super) fn write(out: &Path, text: &str) -> Result<(), Failure> {
-    std::fs::write(out, text)
+    crate::files::write(out, text)
         .map_err(|error| Failure::caused(format_args!("cannot write to {}", out.display()), &error))
 }
 

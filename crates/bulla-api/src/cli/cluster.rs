@@ -69,9 +69,10 @@ impl ClusterCommand {
         let client = servers.client()?;
         match self {
             ClusterCommand::Status => {
-                let view = client.cluster().await?;
-                let said = if printer.json() { Said::new() } else { ask_unreachable(servers, &view).await };
-                printer.show(&view, || words(&view, &said));
+                let report = client.cluster_report().await?;
+                let said = if printer.json() { Said::new() } else { ask_unreachable(servers, &report.view).await };
+                let warnings = report.warnings.iter().map(|one| format!("\nWARNING: {}\n", one_line(&one.detail)));
+                printer.show(&report, || words(&report.view, &said) + &warnings.collect::<String>());
             }
             ClusterCommand::Scrub => {
                 let view = scrub(&client).await?;
@@ -362,7 +363,7 @@ fn ailment(member: &MemberView) -> String {
         );
     }
     if !health.disk_has_room {
-        text += &format!("\n{name}: its DISK IS FULL but for the reserve: make room on it\n");
+        text += &format!("\n{name}: its DISK IS FULL but for the reserve, of bytes or of inodes: make room on it\n");
     }
     text
 }
@@ -490,7 +491,7 @@ mod tests {
 
             node-2: its CLOCK is 361 s behind the others': set it right, or sealing may stop
 
-            node-2: its DISK IS FULL but for the reserve: make room on it
+            node-2: its DISK IS FULL but for the reserve, of bytes or of inodes: make room on it
 
             1 table not sealed yet; block 5 (closed 2026-01-01T00:00:00.000000Z) waits for node-3
             block 5: node-3 signed ANOTHER ROOT, abababababababababababababababababababababababababababababababab

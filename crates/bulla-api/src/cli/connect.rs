@@ -4,10 +4,12 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 use bulla_client::{Client, ClientOptions, PageQuery};
+use bulla_node::config::local_path;
 use bulla_sealing::Policy;
 
 use super::exit::{Failure, chain};
 use super::visible::one_line;
+use crate::files::{SMALL_BYTES_MAX, read_text};
 use crate::keygen::read_private;
 
 /// The first server of the example configuration, which is asked when nobody says otherwise.
@@ -55,13 +57,9 @@ impl Servers {
         !self.url.is_empty()
     }
 
-    fn policy_file(&self) -> Option<PathBuf> {
-        self.policy.clone().or_else(|| file_in("BULLA_POLICY"))
-    }
-
     /// The policy to hold answers against, if one was given.
     pub(crate) fn given_policy(&self) -> Result<Option<Policy>, Failure> {
-        self.policy_file().map(|path| read_policy(&path)).transpose()
+        file(&self.policy, "BULLA_POLICY")?.map(|path| read_policy(&path)).transpose()
     }
 
     /// A client of these servers, which verifies what it can if there is a policy.
@@ -79,8 +77,8 @@ impl Servers {
             )));
         }
         let mut options = ClientOptions { linearizable: self.linearizable, ..ClientOptions::new(urls) };
-        if let Some(path) = self.ca.clone().or_else(|| file_in("BULLA_CA")) {
-            let text = std::fs::read_to_string(&path).map_err(|error| {
+        if let Some(path) = file(&self.ca, "BULLA_CA")? {
+            let text = read_text(&path, SMALL_BYTES_MAX).map_err(|error| {
                 Failure::caused(format_args!("cannot read the authority's certificate {}", path.display()), &error)
             })?;
             options.authority = Some(text);
@@ -105,7 +103,7 @@ impl Servers {
 
 /// Reads a policy from a file.
 pub(crate) fn read_policy(path: &Path) -> Result<Policy, Failure> {
-    let text = std::fs::read_to_string(path)
+    let text = read_text(path, SMALL_BYTES_MAX)
         .map_err(|error| Failure::caused(format_args!("cannot read the policy {}", path.display()), &error))?;
     Policy::parse(&text)
         .map_err(|error| Failure::could_not(format!("{} is not a policy: {}", path.display(), chain(&error))))
@@ -121,8 +119,14 @@ pub(super) fn is_url(text: &str) -> bool {
     text.starts_with("http://") || text.starts_with("https://")
 }
 
-fn file_in(variable: &str) -> Option<PathBuf> {
-    env::var_os(variable).filter(|file| !file.is_empty()).map(PathBuf::from)
+/// The file that a flag names, or else an environment variable.
+fn file(flag: &Option<PathBuf>, variable: &str) -> Result<Option<PathBuf>, Failure> {
+    match env::var_os(variable).filter(|file| flag.is_none() && !file.is_empty()) {
+        None => Ok(flag.clone()),
+        Some(file) => local_path("".as_ref(), file.as_ref())
+            .map(Some)
+            .map_err(|error| Failure::caused(format_args!("{variable} is {file:?}"), &error)),
+    }
 }
 
 const NO_TOKEN: &str = "get one from the operator, who makes it with `bulla token create`";

@@ -6,11 +6,12 @@ use std::iter::successors;
 use std::path::Path;
 use std::process::ExitCode;
 
-use bulla_client::{ClientError, Problem};
-use bulla_sealing::SealError;
+use bulla_client::{AuthorityError, ClientError, Problem, TimestampError};
+use bulla_sealing::{MalformedNote, MalformedPromise, MalformedProof, MalformedReceipt, PromiseError, SealError};
 use serde_json::json;
 
 use super::visible;
+use crate::files;
 
 /// The exit codes, as `bulla --help` lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +69,14 @@ impl Failure {
         Failure::could_not(format!("{what}: {}", chain(error)))
     }
 
+    /// A command that would have ended with `exit` could not print its result. A verdict of tampering keeps its code.
+    pub(crate) fn output(exit: Exit, error: &std::io::Error) -> Failure {
+        let sentence = format!(
+            "cannot write to standard output: {error}; the output is incomplete, but whatever the command changed stays changed"
+        );
+        Failure::new(if exit == Exit::No { exit } else { Exit::CouldNot }, sentence)
+    }
+
     /// The same, with something to add.
     pub(crate) fn and(mut self, more: &str) -> Failure {
         let end = if self.sentence.ends_with('?') { "" } else { ";" };
@@ -104,7 +113,7 @@ impl From<ClientError> for Failure {
             ClientError::NoPolicy => Failure::could_not(
                 "this needs a policy, the keys to believe: get one from the operator and give it with --policy FILE",
             ),
-            _ if error.is_refuted() => Failure::no(why_unproven(&error, "give the policy from when it was sealed")),
+            _ if error.is_refuted() => unproven("", &error, "give the policy from when it was sealed"),
             _ => Failure::could_not(chain(&error)),
         }
     }
@@ -209,24 +218,59 @@ pub(crate) fn chain(error: &(dyn Error + 'static)) -> String {
     text
 }
 
-/// A file that proves nothing. If it may be right in a format newer than this program, that is not a no.
+/// A file that proves nothing. `is_unknown`: it may be right in a format newer than this program.
 pub(crate) fn proves_nothing(file: &Path, error: &(dyn Error + 'static), is_unknown: bool) -> Failure {
-    let what = format!(
-        "{} proves nothing: {}",
-        file.display(),
-        why_unproven(error, "ask a server for a new one, or give the policy from when it was sealed")
-    );
-    if is_unknown { Failure::could_not(what) } else { Failure::no(what) }
+    let subject = format!("{} proves nothing: ", file.display());
+    let failure = unproven(&subject, error, "ask a server for a new one, or give the policy from when it was sealed");
+    if is_unknown { Failure { exit: Exit::CouldNot, ..failure } } else { failure }
 }
 
-/// All causes, as [`chain`] has them. Where servers did not sign, it may be that others were to sign at that time. Whoever
-/// has the keys of those could still sign with them, also what never was, so a new proof is better than an old policy.
-fn why_unproven(error: &(dyn Error + 'static), what_helps: &str) -> String {
-    let mut causes = successors(Some(error), |&error| error.source());
-    match causes.any(|cause| matches!(cause.downcast_ref::<SealError>(), Some(SealError::NodesMissing { .. }))) {
-        true => format!("{}; if servers were added or removed since, {what_helps}", chain(error)),
-        false => chain(error),
+/// Evidence that does not verify. Exit code 1 accuses somebody, so it is kept for what has no innocent explanation.
+///
+/// After a change of membership a new proof is better than an old policy: whoever has the keys of the former nodes can still
+/// sign with them.
+fn unproven(subject: &str, error: &(dyn Error + 'static), after_membership: &str) -> Failure {
+    let innocent = |cause: &(dyn Error + 'static)| {
+        let (seal, promise) = (cause.downcast_ref(), cause.downcast_ref());
+        let is_unreadable = cause.is::<MalformedReceipt>()
+            || cause.is::<MalformedProof>()
+            || cause.is::<MalformedPromise>()
+            || cause.is::<MalformedNote>()
+            || matches!(cause.downcast_ref(), Some(TimestampError::Malformed { .. } | TimestampError::TooLong));
+        let authority = cause.downcast_ref();
+        if is_unreadable {
+            Some("it may be another kind of file, or cut off, or damaged on its way; get a new copy".to_owned())
+        } else if matches!(seal, Some(SealError::NodesMissing { .. } | SealError::LogSignatureMissing))
+            || matches!(promise, Some(PromiseError::UnknownSigner { .. }))
+        {
+            Some(format!("if servers were added or removed since, {after_membership}"))
+        } else if matches!(seal, Some(SealError::UnknownOrigin { .. }))
+            || matches!(promise, Some(PromiseError::UnknownOrigin { .. }))
+        {
+            Some(
+                "the policy is of another ledger, or from the other side of a restore; give the matching one"
+                    .to_owned(),
+            )
+        } else if matches!(seal, Some(SealError::WitnessesMissing { .. })) {
+            Some("witnesses sign a little later than the nodes; ask a server again".to_owned())
+        } else if matches!(authority, Some(AuthorityError::Untrusted(_) | AuthorityError::WithoutCertificate)) {
+            Some("check that --certificate is this authority's, or verify with `openssl ts -verify`".to_owned())
+        } else {
+            None
+        }
+    };
+    let sentence = format!("{subject}{}", chain(error));
+    match successors(Some(error), |&error| error.source()).find_map(innocent) {
+        Some(remedy) => Failure::could_not(sentence).and(&remedy),
+        None => Failure::no(sentence),
     }
+}
+
+/// Reads a receipt, proof or checkpoint of at most `bytes_max` bytes: see [`files::read_text`].
+pub(super) fn read_evidence(file: &Path, bytes_max: usize) -> Result<Vec<u8>, Failure> {
+    let text = files::read_text(file, bytes_max);
+    text.map(String::into_bytes)
+        .map_err(|error| Failure::caused(format_args!("cannot read {}", file.display()), &error))
 }
 
 #[cfg(test)]

@@ -44,8 +44,11 @@ mod tests;
 
 use std::process::ExitCode;
 
+use bulla_node::config::local_path;
+use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
+use crate::logging;
 pub(crate) use connect::Servers;
 pub(crate) use demo::Demo;
 pub(crate) use drill::TamperDrill;
@@ -61,7 +64,7 @@ const EXIT_CODES: &str = "\
 Exit codes:
   0  done; for verify and receipt verify: everything is proven
   1  the ledger said no, or verification proved that something was changed
-  2  it could not be done: wrong usage, unreadable file, broken configuration
+  2  it could not be done: wrong usage, unreadable file, unwritable output, broken configuration, or no verdict
   3  no server answered, or the cluster cannot serve right now; try again
   4  recorded, but not sealed by every server within the time to wait";
 
@@ -164,27 +167,47 @@ enum Command {
 pub(crate) fn command() -> clap::Command {
     let servers = Servers::augment_args(clap::Command::new("servers"));
     let unlisted: Vec<clap::Arg> = servers.get_arguments().map(|setting| setting.clone().hide(true)).collect();
-    ["demo", "drill", "config", "keygen", "init", "serve", "node", "token", "sample", "recover", "completion"]
-        .into_iter()
-        .fold(Arguments::command(), |all, name| all.mut_subcommand(name, |one| one.args(unlisted.clone())))
-        // A witness has policies of its own.
-        .mut_subcommand("witness", |one| one.args(unlisted.iter().filter(|setting| setting.get_id() != "policy")))
+    let all =
+        ["demo", "drill", "config", "keygen", "init", "serve", "node", "token", "sample", "recover", "completion"]
+            .into_iter()
+            .fold(Arguments::command(), |all, name| all.mut_subcommand(name, |one| one.args(unlisted.clone())))
+            // A witness has policies of its own.
+            .mut_subcommand("witness", |one| one.args(unlisted.iter().filter(|setting| setting.get_id() != "policy")));
+    with_local_paths(all)
+}
+
+/// Has every argument that is a path understand `~` and refuse a URL.
+fn with_local_paths(command: clap::Command) -> clap::Command {
+    let local = PathBufValueParser::new().try_map(|path| local_path("".as_ref(), &path));
+    let is_path = |argument: &clap::Arg| argument.get_value_parser().type_id() == ValueParser::path_buf().type_id();
+    command
+        .mut_args(|argument| if is_path(&argument) { argument.value_parser(local.clone()) } else { argument })
+        .mut_subcommands(with_local_paths)
 }
 
 /// The whole program `bulla`: reads its arguments, does what they say, prints, and says how it went.
 pub fn main() -> ExitCode {
-    let arguments = Arguments::from_arg_matches(&command().get_matches()).unwrap_or_else(|error| error.exit());
-    let json = arguments.common.json;
-    match run(arguments) {
-        Ok(exit) => exit.into(),
-        Err(failure) => {
-            match json {
-                true => eprintln!("{}", failure.to_json()),
-                false => eprintln!("bulla: {}", visible::indented(&failure.to_string(), 7)),
-            }
-            failure.exit.into()
+    let (json, done) = match command().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
+        Ok(arguments) => (arguments.common.json, run(arguments)),
+        Err(usage) if usage.use_stderr() => usage.exit(),
+        Err(help) => {
+            print::check(help.print());
+            (false, Ok(Exit::Done))
         }
-    }
+    };
+    let done = done.and_then(|exit| match print::output_error() {
+        None => Ok(exit),
+        Some(error) => Err(Failure::output(exit, error)),
+    });
+    let exit = done.unwrap_or_else(|failure| {
+        logging::note(&match json {
+            true => failure.to_json(),
+            false => format!("bulla: {}", visible::indented(&failure.to_string(), 7)),
+        });
+        failure.exit
+    });
+    logging::flush();
+    exit.into()
 }
 
 fn run(arguments: Arguments) -> Result<Exit, Failure> {

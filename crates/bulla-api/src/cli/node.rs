@@ -10,6 +10,7 @@ use super::init::{find, show_ready};
 use super::keygen::load;
 use super::{Exit, Failure, Printer};
 use crate::keygen::{KeyFilesError, install};
+use crate::logging::note;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodeCommand {
@@ -61,7 +62,7 @@ impl NodeCommand {
         };
         Node::replace(&node.data).map_err(|error| failed(&error))?;
         if CertifiedInstance(None).is(identity.instance_id) {
-            eprintln!("{SAME_CERTIFICATE}");
+            note(SAME_CERTIFICATE);
         }
         show_ready(&[node], &path, was_restored, printer);
         Ok(Exit::Done)

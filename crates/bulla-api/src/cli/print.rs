@@ -1,6 +1,9 @@
 //! What a command prints: words for people, or JSON for programs.
 
-use std::io::{self, IsTerminal, Write};
+use std::fs::File;
+use std::io::{self, ErrorKind, IsTerminal, Write};
+use std::os::fd::AsFd;
+use std::sync::OnceLock;
 
 use serde::Serialize;
 
@@ -53,11 +56,31 @@ pub(crate) fn print_document(text: &str) {
     }
 }
 
-/// A reader who has seen enough (`bulla asset list | head`) is no error.
+/// The first error of standard output. Nothing is written after it, so that the output has no gap.
+static FAILED: OnceLock<io::Error> = OnceLock::new();
+
+/// Why some output did not arrive, if so.
+pub(super) fn undelivered() -> Option<&'static io::Error> {
+    FAILED.get()
+}
+
+/// The same, except for a reader who has seen enough (`bulla asset list | head`).
+pub(super) fn output_error() -> Option<&'static io::Error> {
+    undelivered().filter(|error| error.kind() != ErrorKind::BrokenPipe)
+}
+
+/// Remembers the error of a write to standard output.
+pub(super) fn check(written: io::Result<()>) {
+    let _the_first_one_stays = written.map_err(|error| FAILED.set(error));
+}
+
 fn write(text: &str) {
-    let mut out = io::stdout().lock();
-    let _ = writeln!(out, "{}", text.trim_end_matches('\n'));
-    let _ = out.flush();
+    let out = io::stdout().lock();
+    if FAILED.get().is_none() {
+        // `Stdout` itself hides EBADF.
+        let line = format!("{}\n", text.trim_end_matches('\n'));
+        check(out.as_fd().try_clone_to_owned().and_then(|out| File::from(out).write_all(line.as_bytes())));
+    }
 }
 
 /// Rows of text with their columns below each other, the header first. No cell has more than one line.

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use bulla_client::Time;
-use bulla_sealing::{Fate, Policy, Verified, VerifiedPromise, verify_promise, verify_receipt};
+use bulla_sealing::{Fate, Policy, RECEIPT_BYTES_MAX, Verified, VerifiedPromise, verify_promise, verify_receipt};
 use clap::Subcommand;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::connect::with_earlier;
-use super::exit::proves_nothing;
+use super::exit::{proves_nothing, read_evidence};
 use super::print::print_document;
 use super::{Exit, Failure, Printer, Servers};
 
@@ -50,7 +50,7 @@ impl PromiseCommand {
                     }
                     None => print_document(&promised.text),
                     Some(out) => {
-                        std::fs::write(&out, &promised.text).map_err(|error| {
+                        crate::files::write(&out, &promised.text).map_err(|error| {
                             Failure::caused(format_args!("cannot write the promise to {}", out.display()), &error)
                         })?;
                         show(&promised.verified, None, printer);
@@ -60,11 +60,11 @@ impl PromiseCommand {
             }
             PromiseCommand::Verify { file, receipt, earlier_policy } => {
                 let policies = with_earlier(&servers.policy()?, &earlier_policy)?;
-                let promise = under_any(&policies, &read(&file)?, verify_promise)
+                let promise = under_any(&policies, &read_evidence(&file, RECEIPT_BYTES_MAX)?, verify_promise)
                     .map_err(|error| proves_nothing(&file, &error, error.is_unknown()))?;
                 let receipt = match &receipt {
                     Some(file) => Some(
-                        under_any(&policies, &read(file)?, verify_receipt)
+                        under_any(&policies, &read_evidence(file, RECEIPT_BYTES_MAX)?, verify_receipt)
                             .map_err(|error| proves_nothing(file, &error, error.is_unknown()))?,
                     ),
                     None => None,
@@ -79,10 +79,6 @@ impl PromiseCommand {
 fn under_any<T, E>(policies: &[Policy], text: &[u8], verify: impl Fn(&[u8], &Policy) -> Result<T, E>) -> Result<T, E> {
     let (now, earlier) = policies.split_first().expect("the one of now is always there");
     verify(text, now).or_else(|error| earlier.iter().find_map(|policy| verify(text, policy).ok()).ok_or(error))
-}
-
-fn read(file: &PathBuf) -> Result<Vec<u8>, Failure> {
-    std::fs::read(file).map_err(|error| Failure::caused(format_args!("cannot read {}", file.display()), &error))
 }
 
 /// Says who promised what and when, and what the receipt makes of it.

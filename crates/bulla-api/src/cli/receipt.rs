@@ -9,11 +9,12 @@ use clap::Subcommand;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::exit::proves_nothing;
+use super::exit::{proves_nothing, read_evidence};
 use super::expected::Expected;
 use super::print::print_document;
 use super::visible::indented;
 use super::{Exit, Failure, Printer, Servers};
+use crate::logging::note;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ReceiptCommand {
@@ -60,7 +61,7 @@ impl ReceiptCommand {
                     }
                     None => print_document(&proven.text),
                     Some(out) => {
-                        std::fs::write(&out, &proven.text).map_err(|error| {
+                        crate::files::write(&out, &proven.text).map_err(|error| {
                             Failure::caused(format_args!("cannot write the receipt to {}", out.display()), &error)
                         })?;
                         show(&proven.verified, &proven.record, None, printer);
@@ -81,8 +82,7 @@ impl ReceiptCommand {
 }
 
 fn verify(file: &Path, policy: &Policy) -> Result<(Verified, Record), Failure> {
-    let text =
-        std::fs::read(file).map_err(|error| Failure::caused(format_args!("cannot read {}", file.display()), &error))?;
+    let text = read_evidence(file, bulla_sealing::RECEIPT_BYTES_MAX)?;
     let verified = verify_receipt(&text, policy).map_err(|error| proves_nothing(file, &error, error.is_unknown()))?;
     let record = Record::decode(&verified.record)
         .map_err(|error| Failure::caused("the receipt is right, but this release cannot read its record", &error))?;
@@ -185,11 +185,11 @@ fn tell_if_erased(answer: RecordAnswer) {
         && let Some(erased) = record.erased
     {
         let notice = erased.record_id;
-        eprintln!(
+        note(&format!(
             "the server says that the payload was erased, by notice {notice} at leaf {}, {}; `bulla receipt get {notice}` \
              proves that",
             erased.leaf_index, erased.time
-        );
+        ));
     }
 }
 

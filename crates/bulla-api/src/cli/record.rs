@@ -9,6 +9,7 @@ use uuid::Uuid;
 use super::asset::what;
 use super::visible::{indented, one_line};
 use super::{Exit, Failure, Names, Printer, Servers};
+use crate::logging::note;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum RecordCommand {
@@ -68,8 +69,8 @@ fn confirm(record_id: Uuid) -> Result<(), Failure> {
     if !io::stdin().is_terminal() {
         return Err(Failure::could_not("erasing cannot be taken back; say --yes if that is meant"));
     }
-    eprintln!("This destroys the payload of record {record_id} on every server. Nothing brings it back.");
-    eprintln!("Type the record id to go on:");
+    note(&format!("This destroys the payload of record {record_id} on every server. Nothing brings it back."));
+    note("Type the record id to go on:");
     let mut typed = String::new();
     io::stdin()
         .lock()

@@ -10,6 +10,7 @@ use serde_json::json;
 use super::backup::failed;
 use super::print::count;
 use super::{Exit, Failure, Printer};
+use crate::logging::note;
 
 /// Make a backup of what one server has, after most of the others were lost for good
 ///
@@ -56,7 +57,7 @@ impl Recover {
             });
             return Ok(Exit::Done);
         };
-        eprintln!("{told}If no other server will ever run again, type: {WORDS}");
+        note(&format!("{told}If no other server will ever run again, type: {WORDS}"));
         let typed = io::stdin().lock().lines().next().and_then(Result::ok);
         if typed.as_deref().map(str::trim) != Some(WORDS) {
             return Err(Failure::could_not("the words were not typed; nothing was done"));

@@ -1,13 +1,13 @@
 //! `bulla sample`: a made-up company, to try things with.
 
-use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use std::{fs, io};
 
 use clap::{Args, ValueEnum};
 use serde_json::json;
 
 use super::{Exit, Failure, Printer};
+use crate::files::write_with;
 use crate::sample::Sample;
 
 #[derive(Debug, Args)]
@@ -47,15 +47,15 @@ impl SampleCommand {
         let path = |name: &str| self.out.join(name);
         let commands: Vec<String> = match self.format {
             Format::Csv => {
-                write(&path("assets.csv"), |out| sample.write_snipe_it(out)).map_err(failed)?;
-                write(&path("transfers.csv"), |out| sample.write_transfers_csv(out)).map_err(failed)?;
+                write_with(&path("assets.csv"), |out| sample.write_snipe_it(out)).map_err(failed)?;
+                write_with(&path("transfers.csv"), |out| sample.write_transfers_csv(out)).map_err(failed)?;
                 vec![
                     format!("bulla import --format snipe-it {}", path("assets.csv").display()),
                     format!("bulla import --format transfers-csv --moves custody {}", path("transfers.csv").display()),
                 ]
             }
             Format::Ndjson => {
-                write(&path("transfers.ndjson"), |out| sample.write_ndjson(out)).map_err(failed)?;
+                write_with(&path("transfers.ndjson"), |out| sample.write_ndjson(out)).map_err(failed)?;
                 vec![format!("bulla import --format ndjson {}", path("transfers.ndjson").display())]
             }
         };
@@ -65,10 +65,4 @@ impl SampleCommand {
         });
         Ok(Exit::Done)
     }
-}
-
-fn write(path: &Path, fill: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>) -> io::Result<()> {
-    let mut out = BufWriter::new(File::create(path)?);
-    fill(&mut out)?;
-    out.flush()
 }

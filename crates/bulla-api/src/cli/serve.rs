@@ -1,22 +1,20 @@
 //! `bulla serve`: one server of a cluster, from its configuration to its orderly end.
 
 use std::fs;
-use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
-use bulla_node::config::{Address, ClusterConfig, ClusterNode};
+use bulla_node::config::{Address, ClusterConfig, ClusterNode, ServerConfig};
 use bulla_node::{Identity, Node, Recovered, StorageError, identity_files};
 use bulla_sealing::ledger_origin;
 use clap::Args;
 use serde_json::{Value, json};
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tracing_subscriber::EnvFilter;
 
 use super::exit::chain;
 use super::init::find;
-use super::keygen::load;
 use super::standalone::{Standalone, policy_file};
 use super::{Exit, Failure, Printer, count};
+use crate::logging;
 use crate::server::Server;
 
 /// Run a node: a one-node ledger with --data, or one node of a cluster with --node
@@ -47,10 +45,11 @@ pub(crate) struct Serve {
 
 impl Serve {
     pub(crate) async fn run(self, printer: &Printer) -> Result<Exit, Failure> {
-        log_to_standard_error();
+        logging::start();
         if let Some(data) = &self.data {
             let alone = Standalone::prepare(data, self.listen.clone().unwrap_or(Address::loopback(PORT)))?;
-            let open = Server::open_alone(&alone.config, alone.node());
+            let config = ServerConfig::new(alone.config.clone());
+            let open = Server::open_alone(&config, alone.node());
             let announce = |server: &Server| {
                 let url = if alone.config.has_tls(alone.node()) { reachable_url(alone.node()) } else { server.url() };
                 let mut value = ready(server.node(), &url);
@@ -60,10 +59,10 @@ impl Serve {
             };
             return self.serve(open, announce).await;
         }
-        let config = load(&self.config)?;
-        let me = find(&config, self.node.as_deref().expect("clap requires --node without --data"))?;
+        let config = ServerConfig::load(&self.config).map_err(|error| Failure::could_not(chain(&error)))?;
+        let me = find(&config.cluster, self.node.as_deref().expect("clap requires --node without --data"))?;
         let identity = identity(me, &self)?;
-        check_whose(&config, me, &identity)?;
+        check_whose(&config.cluster, me, &identity)?;
         let announce = |server: &Server| {
             printer.show(&ready(server.node(), &server.url()), || ready_line(server.node(), &server.url()));
         };
@@ -88,6 +87,7 @@ impl Serve {
             // Nothing was promised to anybody yet, and a directory may be left at any point.
             () = &mut told_to_stop => return Ok(Exit::Done),
         };
+        logging::flush();
         announce(&server);
 
         let failed = tokio::select! {
@@ -103,17 +103,6 @@ impl Serve {
             false => Ok(Exit::Done),
         }
     }
-}
-
-pub(super) fn log_to_standard_error() {
-    // Raft would warn of a server that is down many times a second; that is said once.
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info,openraft=error"));
-    // A second call finds the first one's subscriber, which is as good.
-    let _ = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_ansi(io::stderr().is_terminal())
-        .with_writer(io::stderr)
-        .try_init();
 }
 
 /// Who this server is, from its data directory.

@@ -12,7 +12,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use bulla_node::config::{Address, ClusterConfig, ClusterNode};
-use bulla_node::{Identity, StorageError, identity_files};
+use bulla_node::{Identity, StorageError, directory_contents, identity_files};
 
 use super::connect::SERVER;
 use super::exit::{Failure, chain};
@@ -57,7 +57,7 @@ impl Standalone {
         }
         let (file, policy) = (policy_file(data), of_directory(data)?.to_text());
         if fs::read_to_string(&file).ok().as_ref() != Some(&policy) {
-            fs::write(&file, policy)
+            crate::files::write(&file, policy)
                 .map_err(|error| Failure::caused(format_args!("cannot write {}", file.display()), &error))?;
         }
         Ok(Standalone { config, identity, created })
@@ -113,7 +113,8 @@ pub(super) fn existing(data: &Path) -> Result<Option<Identity>, Failure> {
     let identity = match identity_files::load(data) {
         Ok(identity) => identity,
         Err(StorageError::NoIdentity { .. }) => {
-            let mut names = fs::read_dir(data).into_iter().flatten().flatten().map(|entry| entry.file_name());
+            let contents = directory_contents(data).unwrap_or_default();
+            let mut names = contents.iter().filter_map(|path| path.file_name());
             return match names.find(|name| !BEFORE_FIRST_START.iter().any(|known| name == known)) {
                 Some(name) => refuse(format!("holds {name:?} and no ledger; name a new or empty directory")),
                 None => Ok(None),
@@ -133,5 +134,5 @@ pub(super) fn existing(data: &Path) -> Result<Option<Identity>, Failure> {
     }
 }
 
-/// What a mount point, `bulla token create` or an interrupted first start leaves in a directory.
-const BEFORE_FIRST_START: [&str; 4] = ["lost+found", "tokens.toml", "tokens.new", "identity.partial"];
+/// What `bulla token create` leaves in a directory.
+const BEFORE_FIRST_START: [&str; 2] = ["tokens.toml", "tokens.new"];

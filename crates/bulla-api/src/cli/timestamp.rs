@@ -3,12 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use bulla_client::{Time, Timestamp, TimestampAuthority};
-use bulla_sealing::{Sealed, SignedNote};
+use bulla_sealing::{RECEIPT_BYTES_MAX, Sealed, SignedNote};
 use clap::Subcommand;
 use serde_json::{Value, json};
 
-use super::exit::{chain, proves_nothing};
+use super::exit::{chain, proves_nothing, read_evidence};
+use super::visible::shell_word;
 use super::{Exit, Failure, Printer, Servers};
+use crate::files::{self, SMALL_BYTES_MAX};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TimestampCommand {
@@ -47,11 +49,15 @@ impl TimestampCommand {
                 let size = proven.sealed.checkpoint.size;
                 let [seal, reply] = ["seal", "tsr"].map(|extension| out.join(format!("{size}.{extension}")));
                 std::fs::create_dir_all(&out).map_err(cannot("make", &out))?;
-                std::fs::write(&seal, &proven.seal).map_err(cannot("write", &seal))?;
-                std::fs::write(&reply, &proven.reply).map_err(cannot("write", &reply))?;
+                files::write(&seal, &proven.seal).map_err(cannot("write", &seal))?;
+                files::write(&reply, &proven.reply).map_err(cannot("write", &reply))?;
+                let (data, token, time_s) = (shell_word(&seal), shell_word(&reply), proven.timestamp.time_s);
+                // The signer's certificate may have expired since, and may be the only one in the file.
+                let openssl = format!(
+                    "openssl ts -verify -data {data} -in {token} -attime {time_s} -partial_chain -CAfile AUTHORITY.pem"
+                );
+                let bulla = format!("bulla timestamp verify {data} {token} --certificate AUTHORITY.pem");
                 let (seal, reply) = (seal.display().to_string(), reply.display().to_string());
-                let openssl = format!("openssl ts -verify -data {seal} -in {reply} -CAfile AUTHORITY.pem");
-                let bulla = format!("bulla timestamp verify {seal} {reply} --certificate AUTHORITY.pem");
                 let mut value = facts(&proven.sealed, &proven.timestamp);
                 value["signature"] = json!("not verified");
                 (value["seal"], value["reply"], value["verify"]) = (json!(seal), json!(reply), json!([bulla, openssl]));
@@ -65,8 +71,9 @@ impl TimestampCommand {
             }
             TimestampCommand::Verify { seal, reply, certificate } => {
                 let policy = servers.policy()?;
-                let read = |path: &Path| std::fs::read(path).map_err(cannot("read", path));
-                let (seal_bytes, reply_bytes, pem) = (read(&seal)?, read(&reply)?, read(&certificate)?);
+                let seal_bytes = read_evidence(&seal, RECEIPT_BYTES_MAX)?;
+                let reply_bytes = files::read(&reply, Timestamp::BYTES_MAX).map_err(cannot("read", &reply))?;
+                let pem = read_evidence(&certificate, SMALL_BYTES_MAX)?;
                 let authority = TimestampAuthority::from_pem(&pem).map_err(|error| {
                     Failure::could_not(format!("{} is of no use: {}", certificate.display(), chain(&error)))
                 })?;

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::exit::chain;
 use super::keygen::load;
-use super::print::table;
+use super::print::{output_error, table, undelivered};
 use super::{Exit, Failure, Printer, standalone};
 use crate::access::{Role, Token, Tokens, now};
 use crate::keygen::write_private;
@@ -63,11 +63,10 @@ impl TokenCommand {
                 let (_alone, path, mut tokens) = of.tokens()?;
                 let expires = Time::from_micros(now().micros + days * DAY_US);
                 let secret = tokens.create(&name, role, now(), expires).map_err(|error| failed(&error))?;
-                // First to its owner: a file that cannot be written must not leave a token behind that nobody has.
+                // The secret is delivered before the token is saved, so that no token exists that nobody has.
                 if let Some(out) = &out {
                     write_private(out, format!("{secret}\n").as_bytes()).map_err(|error| failed(&error))?;
                 }
-                tokens.save(&path).map_err(|error| failed(&error))?;
                 let told = out.is_none().then_some(&secret);
                 let made = json!({ "name": name, "role": role, "expires": expires, "out": out, "token": told });
                 printer.show(&made, || match &out {
@@ -81,6 +80,14 @@ impl TokenCommand {
                         )
                     }
                 });
+                let saved = match if out.is_some() { output_error() } else { undelivered() } {
+                    Some(error) => Err(Failure::caused("cannot write to standard output", error)),
+                    None => tokens.save(&path).map_err(|error| failed(&error)),
+                };
+                if let (Err(_), Some(out)) = (&saved, &out) {
+                    let _its_secret_opens_nothing = std::fs::remove_file(out);
+                }
+                saved.map_err(|failure| failure.and("no token was created"))?;
             }
             TokenCommand::List { of } => {
                 let (_alone, _, tokens) = of.tokens()?;

@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bulla_node::config::{Address, LimitsSection};
-use bulla_sealing::Policy;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use super::serve::{log_to_standard_error, stop_signal, stopped};
+use super::connect::read_policy;
+use super::serve::{stop_signal, stopped};
 use super::{Exit, Failure, Printer, chain};
 use crate::access::Access;
 use crate::http::HttpServer;
@@ -78,9 +78,9 @@ impl WitnessCommand {
 
 impl Run {
     async fn run(self, printer: &Printer) -> Result<Exit, Failure> {
-        log_to_standard_error();
+        crate::logging::start();
         let cosigner = load_witness_key(&self.key).map_err(|error| Failure::could_not(chain(&error)))?;
-        let policies = self.policy.iter().map(read_policy).collect::<Result<_, _>>()?;
+        let policies = self.policy.iter().map(|path| read_policy(path)).collect::<Result<_, _>>()?;
         let witness = Witness::open(cosigner, &self.state, policies);
         let witness = witness.map_err(|error| Failure::could_not(chain(&error)))?;
         let vkey = witness.verifier_key();
@@ -110,13 +110,6 @@ impl Run {
         };
         bound.map_err(|error| failed(&error))
     }
-}
-
-fn read_policy(path: &PathBuf) -> Result<Policy, Failure> {
-    let text = std::fs::read_to_string(path)
-        .map_err(|error| Failure::caused(format_args!("cannot read the policy {}", path.display()), &error))?;
-    Policy::parse(&text)
-        .map_err(|error| Failure::could_not(format!("{} is not a policy: {}", path.display(), chain(&error))))
 }
 
 /// The one line that says that requests are answered from now on.

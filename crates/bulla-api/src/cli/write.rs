@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 use uuid::Uuid;
 
 use super::{Exit, Failure, Printer};
+use crate::logging::note;
 
 /// What every command that records something takes.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -66,7 +67,7 @@ impl WriteOptions {
         match recorded.stage < wait {
             // What was recorded is printed above, so this is no failure to be told in place of it.
             true => {
-                eprintln!("bulla: not every server has signed yet; `bulla cluster status` says whom it waits for");
+                note("bulla: not every server has signed yet; `bulla cluster status` says whom it waits for");
                 Ok(Exit::NotSealed)
             }
             false => Ok(Exit::Done),

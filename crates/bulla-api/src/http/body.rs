@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::body::{Body, HttpBody};
 use axum::extract::{FromRequest, Request};
 use axum::http::HeaderMap;
-use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use axum::http::header::CONTENT_TYPE;
 use bulla_client::{ANSWERS_MEDIA_TYPE, TRANSFERS_MEDIA_TYPE};
 use bytes::{Bytes, BytesMut};
 use futures::{FutureExt, StreamExt};
@@ -18,6 +18,7 @@ use super::caller::Caller;
 use super::connections::Place;
 use super::errors::{ApiError, Fault};
 use super::room::{Held, SHORT_BODY_BYTES};
+use crate::accept::accepts;
 
 /// A body as it arrived.
 pub(crate) enum Posted {
@@ -68,7 +69,7 @@ impl FromRequest<App> for Posted {
     async fn from_request(request: Request, app: &App) -> Result<Posted, ApiError> {
         let encoded = match media_type(request.headers()).as_deref() {
             Some("application/json") => None,
-            Some(TRANSFERS_MEDIA_TYPE) if wants_compact(request.headers()) => Some(AnswersAs::Compact),
+            Some(TRANSFERS_MEDIA_TYPE) if accepts(request.headers(), ANSWERS_MEDIA_TYPE) => Some(AnswersAs::Compact),
             Some(TRANSFERS_MEDIA_TYPE) => Some(AnswersAs::Json),
             _ => return Err(unsupported("application/json or application/vnd.bulla.transfers")),
         };
@@ -172,13 +173,6 @@ async fn collect(body: Body, app: &App) -> Result<(Bytes, Held), ApiError> {
 fn media_type(headers: &HeaderMap) -> Option<String> {
     let text = headers.get(CONTENT_TYPE)?.to_str().ok()?;
     Some(text.split(';').next()?.trim().to_ascii_lowercase())
-}
-
-fn wants_compact(headers: &HeaderMap) -> bool {
-    let accepts = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    accepts
-        .flat_map(|value| value.split(','))
-        .any(|range| range.split(';').next().is_some_and(|media| media.trim() == ANSWERS_MEDIA_TYPE))
 }
 
 fn unsupported(takes: &str) -> ApiError {

@@ -13,7 +13,7 @@ use super::acts::check_count;
 use super::app::App;
 use super::body::{AnswersAs, Sender};
 use super::errors::{ApiError, Fault};
-use super::write::{recorded, status, submit, wait_for};
+use super::write::{culprit, recorded, status, submit, wait_for};
 
 /// Records a body of 128-byte requests.
 ///
@@ -31,6 +31,9 @@ pub(super) async fn transfers(
     let record_ids: Option<Vec<RecordId>> =
         (wanted == AnswersAs::Json).then(|| batch.transfers().map(|transfer| transfer.record_id).collect());
     let answers = submit(app, &sender.caller, batch).await?;
+    if atomic && let Some((index, rejection)) = culprit(&answers) {
+        return Err(ApiError::from(rejection).at(index));
+    }
     let stage = wait_for(app, wait, &answers, sender).await;
     let status = status(wait, stage);
     let Some(record_ids) = record_ids else {
@@ -65,10 +68,15 @@ fn check(app: &App, atomic: bool, body: Bytes) -> Result<EncodedBatch, ApiError>
 /// ask for those.
 fn refuse_notices(act: Act) -> Result<(), Box<dyn Error>> {
     match act {
-        Act::Incident | Act::Erase => {
-            Err(format!("an act of kind {:02x} cannot be sent as a transfer", act.code()).into())
-        }
-        _ => Ok(()),
+        Act::Enroll
+        | Act::Define
+        | Act::Register
+        | Act::Issue
+        | Act::Transfer
+        | Act::Retire
+        | Act::Redeem
+        | Act::Amend => Ok(()),
+        _ => Err(format!("an act of kind {:02x} cannot be sent as a transfer", act.code()).into()),
     }
 }
 

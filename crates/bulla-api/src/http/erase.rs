@@ -6,15 +6,16 @@ use axum::Extension;
 use axum::extract::State;
 use axum::response::Response;
 use bulla_client::{EraseRequest, ErasingView, Problem, Recorded, Time, WaitQuery};
-use bulla_ledger::{Payload, RecordId, Transfer};
-use bulla_node::{ErasureStatus, Item, Node};
+use bulla_ledger::{Act, Payload, RecordId, Transfer};
+use bulla_node::{Entry, ErasureStatus, Item, Ledger, Node};
 use metrics::gauge;
 use uuid::Uuid;
 
-use super::app::App;
+use super::app::{App, Length};
 use super::body::Json;
 use super::caller::Caller;
-use super::errors::{ApiError, Cause};
+use super::catch_up::read_known;
+use super::errors::{ApiError, Cause, Fault, Missing};
 use super::extract::{Params, Segment};
 use super::write::one_item;
 
@@ -23,7 +24,8 @@ use super::write::one_item;
 /// A server tells the payload no more as soon as it has heard of the notice; one that is cut off from the others may tell it
 /// until it is back. The bytes leave every server's disk within the time that the server is configured with, an hour unless
 /// set otherwise; `/v1/cluster` and the metrics say what is still to go. The record itself, every proof and every receipt stay valid; a notice
-/// that the payload was erased is a record of its own, which names who asked for it. This cannot be taken back.
+/// that the payload was erased is a record of its own, which names who asked for it. The notice itself cannot be erased
+/// (`notice_kept`). This cannot be taken back.
 #[utoipa::path(
     post, path = "/v1/records/{id}/erase", tag = "write",
     params(("id" = Uuid, Path, description = "The record id."), WaitQuery), request_body = EraseRequest,
@@ -43,6 +45,7 @@ pub(crate) async fn erase(
     let made = Uuid::now_v7();
     let record_id = RecordId(request.record_id.unwrap_or(made));
     let made = if request.record_id.is_none() { vec![made] } else { Vec::new() };
+    refuse_notice(&app, record_id, RecordId(id)).await?;
     let transfer = Transfer::erase(record_id, RecordId(id));
     let said = [("by", caller.name), ("reason", request.reason)];
     let said: BTreeMap<_, _> = said.into_iter().filter_map(|(what, text)| Some((what, text?))).collect();
@@ -55,7 +58,26 @@ pub(crate) async fn erase(
             Item { transfer: transfer.with_payload(&payload), payload: Some(payload) }
         }
     };
-    one_item(&app, item, query, sender).await.map_err(|error| error.with_ids(made))
+    one_item(&app, item, made, query, sender).await
+}
+
+/// Refuses to erase a notice of erasure. This is no rule of the ledger, whose earlier records must replay as they were decided.
+async fn refuse_notice(app: &App, record_id: RecordId, target: RecordId) -> Result<(), ApiError> {
+    // A target that this node does not know is refused here too: by the time the ledger decides, it could be a notice.
+    let is_notice = move |_: &Node, ledger: &Ledger| {
+        if ledger.record(record_id)?.is_some() {
+            return Ok(false); // A retry, which gets the answer that it had.
+        }
+        let found = ledger.record(target)?.ok_or(Missing::Record)?;
+        Ok(matches!(found.entry, Entry::Recorded(record) if record.transfer.act == Act::Erase))
+    };
+    match read_known(app, Length::Short, is_notice).await? {
+        true => Err(ApiError::request(
+            Fault::NoticeKept,
+            "this record says who erased a payload and why, and is kept for ever",
+        )),
+        false => Ok(()),
+    }
 }
 
 /// What this server has still to destroy.

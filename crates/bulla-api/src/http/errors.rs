@@ -2,7 +2,7 @@
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use bulla_client::Problem;
+use bulla_client::{Problem, Time};
 use bulla_ledger::{NameError, Rejection};
 use bulla_node::{HandOverError, MembershipError, StorageError, SubmitError};
 use clap::ValueEnum;
@@ -22,6 +22,8 @@ pub(crate) struct ApiError {
 pub(crate) enum Cause {
     /// The ledger says no.
     Rejected(Rejection),
+    /// It said no to this record id before, at this time.
+    RejectedBefore(Rejection, Time),
     /// No majority recorded it.
     Submit(SubmitError),
     /// The server that was named does not lead.
@@ -38,6 +40,8 @@ pub(crate) enum Cause {
     Overloaded(Overload),
     /// This node reaches no leader with a majority, so it cannot record.
     NotReady,
+    /// It takes no part because its data directory is a copy.
+    Copied,
     /// This node belongs to the ledger no more.
     Removed,
     /// It does not yet.
@@ -52,6 +56,10 @@ pub(crate) enum Cause {
     /// A defect of the server.
     Internal(String),
 }
+
+pub(crate) const COPIED: &str = "this node takes no part because its data directory is a copy, which may be an old one; it \
+    waits to be rebuilt from a majority of nodes that are no copies. If the directory was only moved, and the old one will never \
+    run again: stop this node, remove the file `original` from the new one, and start it again";
 
 /// What a node has no more room for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +89,8 @@ pub(crate) enum Fault {
     BadId,
     /// A name breaks the rules for names.
     BadName,
+    /// The record is the notice of an erasure, which is kept for ever.
+    NoticeKept,
     /// A quantity has more decimals than its class counts, or is more than the ledger counts.
     BadQuantity,
     /// The header `Bulla-Ledger` names another ledger.
@@ -163,7 +173,7 @@ impl ApiError {
     }
 
     pub(crate) fn request(fault: Fault, detail: impl ToString) -> ApiError {
-        Cause::Request(fault, detail.to_string()).into()
+        Cause::Request(fault, shortened(detail.to_string())).into()
     }
 
     /// Whether the cause is that this node does not know an asset or a class.
@@ -180,7 +190,9 @@ impl ApiError {
     /// The answer to the caller.
     pub(crate) fn problem(&self) -> Problem {
         let (status, code, retryable) = match &self.cause {
-            Cause::Rejected(rejection) => (rejection_status(*rejection), rejection.name(), false),
+            Cause::Rejected(rejection) | Cause::RejectedBefore(rejection, _) => {
+                (rejection_status(*rejection), rejection.name(), false)
+            }
             Cause::Submit(error) => submit(error),
             Cause::HandOver(error) => hand_over(error),
             Cause::Membership(error) => membership(error),
@@ -190,7 +202,7 @@ impl ApiError {
             Cause::Storage(StorageError::Quarantined { .. }) | Cause::Quarantined { .. } => quarantined(),
             Cause::Storage(_) => (StatusCode::INTERNAL_SERVER_ERROR, "storage_failed", true),
             Cause::Overloaded(_) => (StatusCode::TOO_MANY_REQUESTS, "overloaded", true),
-            Cause::NotReady => (StatusCode::SERVICE_UNAVAILABLE, "not_ready", true),
+            Cause::NotReady | Cause::Copied => (StatusCode::SERVICE_UNAVAILABLE, "not_ready", true),
             Cause::Removed => (StatusCode::SERVICE_UNAVAILABLE, "removed", true),
             Cause::NotAdded => (StatusCode::SERVICE_UNAVAILABLE, "not_added", true),
             Cause::Internal(_) => (StatusCode::INTERNAL_SERVER_ERROR, "internal_error", true),
@@ -217,6 +229,10 @@ impl ApiError {
     fn sentence(&self) -> String {
         match &self.cause {
             Cause::Rejected(rejection) => rejection.to_string(),
+            Cause::RejectedBefore(rejection, time) => format!(
+                "{rejection}; this repeats the earlier answer that this record id got at {time}, which may no longer be true: \
+                 use a new record id to try again"
+            ),
             Cause::Submit(error) => error.to_string(),
             Cause::HandOver(error) => error.to_string(),
             Cause::Membership(error) => error.to_string(),
@@ -242,6 +258,7 @@ impl ApiError {
             Cause::NotReady => {
                 "this node reaches no leader with a majority of the servers, or is far behind it; ask another one, or later".to_owned()
             }
+            Cause::Copied => COPIED.to_owned(),
             Cause::Removed => "this server was removed from the ledger, so its copy may be old; ask another one; its \
                  operator stops it, or adds it again with `bulla cluster add`"
                 .to_owned(),
@@ -264,6 +281,16 @@ impl IntoResponse for ApiError {
         }
         problem_response(&self.problem())
     }
+}
+
+/// A detail may quote the request. Of a long one, the beginning and the end say what is wrong and where.
+fn shortened(detail: String) -> String {
+    const KEPT_BYTES: usize = 400;
+    if detail.len() <= 2 * KEPT_BYTES {
+        return detail;
+    }
+    let (head, tail) = (detail.floor_char_boundary(KEPT_BYTES), detail.ceil_char_boundary(detail.len() - KEPT_BYTES));
+    format!("{} [...] {}", &detail[..head], &detail[tail..])
 }
 
 /// A problem as an HTTP answer.
@@ -406,6 +433,7 @@ fn request(fault: Fault) -> (StatusCode, &'static str, bool) {
         Fault::InvalidQuery => (StatusCode::BAD_REQUEST, "invalid_query", false),
         Fault::BadId => (StatusCode::BAD_REQUEST, "bad_id", false),
         Fault::BadName => (StatusCode::UNPROCESSABLE_ENTITY, "bad_name", false),
+        Fault::NoticeKept => (StatusCode::CONFLICT, "notice_kept", false),
         Fault::BadQuantity => (StatusCode::UNPROCESSABLE_ENTITY, "bad_quantity", false),
         Fault::WrongLedger => (StatusCode::CONFLICT, "wrong_ledger", false),
         Fault::UnknownRead => (StatusCode::BAD_REQUEST, "unknown_read", false),

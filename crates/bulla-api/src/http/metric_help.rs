@@ -2,7 +2,25 @@
 
 use metrics::{describe_counter, describe_gauge, describe_histogram};
 
+use crate::taken::Taken;
+
+/// Processor time in seconds, as Prometheus text. The recorder's counters are integers, so these are written here.
+pub(super) fn cpu_seconds(taken: &Taken) -> String {
+    let (process, threads) = ("bulla_cpu_seconds_total", "bulla_thread_cpu_seconds_total");
+    let [all, log, blocks] = [taken.cpu, taken.log, taken.blocks].map(|time| time.as_secs_f64());
+    format!(
+        "# HELP {process} processor time of the process\n# TYPE {process} counter\n{process} {all}\n\n\
+         # HELP {threads} of that, the threads that write the log and blocks\n# TYPE {threads} counter\n\
+         {threads}{{thread=\"log\"}} {log}\n{threads}{{thread=\"blocks\"}} {blocks}\n"
+    )
+}
+
 pub(super) fn describe() {
+    describe_gauge!("bulla_build_info", "always 1; the label is the release");
+    describe_counter!("bulla_log_lines_dropped_total", "lines of the log that standard error did not take");
+    describe_gauge!("bulla_clock_jump_seconds", "a forward jump of the system clock that is being ignored; 0 if none");
+    describe_gauge!("bulla_ledger_time_ahead_seconds", "by how much the ledger's time is ahead of this node's clock");
+    describe_gauge!("bulla_disk_free_inodes", "files that the disk of the data directory can still hold");
     describe_counter!("bulla_recorded_total", "transfers recorded through this server");
     describe_counter!(
         "bulla_recorded_by_token_total",

@@ -13,7 +13,7 @@ use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 
 use super::app::App;
 use super::caller::Caller;
-use super::metric_help::describe;
+use super::metric_help::{cpu_seconds, describe};
 use crate::access::{Access, now};
 use crate::taken::taken;
 
@@ -48,6 +48,7 @@ fn begin() {
     describe();
     counter!("bulla_recorded_total").increment(0);
     counter!("bulla_repeated_total").increment(0);
+    gauge!("bulla_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1);
     gauge!("bulla_waiting_reads").increment(0);
     gauge!("bulla_peer_requests").increment(0);
 }
@@ -80,7 +81,7 @@ pub(super) fn count(caller: &Caller, answers: &[Answer]) {
 ))]
 pub(super) async fn scrape(State(app): State<App>) -> Response {
     measure(&app).await;
-    let text = recorder().render();
+    let text = recorder().render() + &taken().map(|taken| cpu_seconds(&taken)).unwrap_or_default();
     ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response()
 }
 
@@ -108,6 +109,8 @@ async fn measure(app: &App) {
         ("bulla_unstored_tables", log.unstored_tables as f64),
         ("bulla_unrecorded_incidents", log.unrecorded_incidents as f64),
         ("bulla_peer_calls", app.node.peer_calls() as f64),
+        ("bulla_clock_jump_seconds", app.node.clock_jump().as_secs_f64()),
+        ("bulla_ledger_time_ahead_seconds", app.node.ledger_time_ahead().as_secs_f64()),
         ("bulla_quarantined", f64::from(u8::from(status.quarantine.is_some()))),
     ];
     counter!("bulla_fsyncs_total", "node" => node.clone()).absolute(app.node.ledger().fsyncs());
@@ -144,6 +147,10 @@ fn measure_machine(app: &App, node: &str) {
     if let Ok(free) = app.node.disk_free_bytes() {
         gauge!("bulla_disk_free_bytes", "node" => node.to_owned()).set(free as f64);
     }
+    if let Ok(Some(free)) = app.node.disk_free_inodes() {
+        gauge!("bulla_disk_free_inodes", "node" => node.to_owned()).set(free as f64);
+    }
+    counter!("bulla_log_lines_dropped_total").absolute(crate::logging::dropped_lines());
     if let Ok(FileBytes { rows, log, other }) = app.node.file_bytes() {
         for (kind, bytes) in [("rows", rows), ("log", log), ("other", other)] {
             gauge!("bulla_file_bytes", "node" => node.to_owned(), "kind" => kind).set(bytes as f64);

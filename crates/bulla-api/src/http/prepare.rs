@@ -3,11 +3,14 @@
 use std::collections::HashMap;
 
 use bulla_client::{Act, Document, Kind, Moves, Named, Quantity, QuantityError, TransferRequest};
-use bulla_ledger::{AssetId, ClassId, Name, PartyId, Payload, RecordId, Rejection, Transfer};
+use bulla_ledger::{
+    AssetId, ClassId, Name, PartyId, Payload, RecordId, Rejection, Transfer, asset_id, class_id, party_id,
+};
 use bulla_node::{Item, Ledger};
 use uuid::Uuid;
 
 use super::errors::{ApiError, Cause, Fault};
+use super::new_name;
 
 /// Turns the requests of one body into items, in their order.
 ///
@@ -17,17 +20,24 @@ pub(crate) struct Preparation<'a> {
     ledger_id: Uuid,
     ledger: &'a Ledger,
     atomic: bool,
-    classes: HashMap<ClassId, u8>,
-    assets: HashMap<AssetId, Registered>,
+    classes: HashMap<ClassId, Defined>,
+    /// Every different registration of each asset, in order: a batch that is not atomic may have the first ones refused.
+    assets: HashMap<AssetId, Vec<Registered>>,
     /// The decimals of assets that the ledger has, which never change.
     scales: HashMap<AssetId, u8>,
 }
 
 /// What has to be known of an asset to count it.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 struct Registered {
     class: ClassId,
     quantity_asset: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Defined {
+    quantity: bool,
+    scale: u8,
 }
 
 /// Whether a request can only be understood by looking its asset up.
@@ -58,6 +68,7 @@ impl<'a> Preparation<'a> {
         }
         let record_id = RecordId(request.record_id.unwrap_or_else(Uuid::now_v7));
         let payload = self.payload(request)?;
+        self.check_new_name(request, payload.as_ref())?;
         let mut transfer = self.transfer(request, record_id)?;
         if let Some(time) = request.event_time {
             transfer = transfer.happened_at(time.micros);
@@ -75,13 +86,17 @@ impl<'a> Preparation<'a> {
                 let class = self.class(request)?;
                 let quantity = needed("kind", &request.kind)? == &Kind::Quantity;
                 let scale = request.scale.unwrap_or(0);
-                self.classes.entry(class).or_insert(scale);
+                self.classes.entry(class).or_insert(Defined { quantity, scale });
                 Transfer::define(id, class, quantity, scale)
             }
             Act::Register => {
                 let (asset, class) = (self.asset(request)?, self.class(request)?);
                 let quantity_asset = request.to.is_none();
-                self.assets.entry(asset).or_insert(Registered { class, quantity_asset });
+                let (earlier, registered) =
+                    (self.assets.entry(asset).or_default(), Registered { class, quantity_asset });
+                if !earlier.contains(&registered) {
+                    earlier.push(registered);
+                }
                 match quantity_asset {
                     true => Transfer::register_quantity(id, asset, class),
                     false => Transfer::register(id, asset, class, self.party("to", &request.to)?),
@@ -116,7 +131,7 @@ impl<'a> Preparation<'a> {
                 let asset = self.asset(request)?;
                 needed("payload", &request.payload)?;
                 // The commitment is put in with the payload, as for every other act.
-                match self.registered(asset)?.quantity_asset {
+                match self.is_quantity(asset)? {
                     true => Transfer::amend_quantity(id, asset, [0; 32]),
                     false => Transfer::amend(id, asset, [0; 32]),
                 }
@@ -149,7 +164,7 @@ impl<'a> Preparation<'a> {
         let registered = self.ledger.asset(asset)?;
         let class = match registered {
             Some(asset) => asset.class_id,
-            None if self.atomic => self.assets.get(&asset).ok_or(Rejection::UnknownAsset)?.class,
+            None if self.atomic => self.assets.get(&asset).ok_or(Rejection::UnknownAsset)?[0].class,
             // The ledger may refuse what was to make the asset known and take the rest, which would then be counted in the
             // decimals of another class.
             None => return Err(Rejection::UnknownAsset.into()),
@@ -157,27 +172,56 @@ impl<'a> Preparation<'a> {
         // What the ledger has stays, whatever this batch would define anew.
         let scale = match self.ledger.class(class)? {
             Some(class) => class.scale,
-            None => *self.classes.get(&class).ok_or(Rejection::UnknownClass)?,
+            None => self.classes.get(&class).ok_or(Rejection::UnknownClass)?.scale,
         };
         self.scales.extend(registered.map(|_| (asset, scale)));
         Ok(scale)
     }
 
-    fn registered(&self, asset: AssetId) -> Result<Registered, ApiError> {
+    /// Of an asset that this batch registers, the kind is that of the registrations that their class allows. If those differ,
+    /// only the ledger can tell which one counts: the asset is then unknown, which leaves the record id free for a retry.
+    fn is_quantity(&self, asset: AssetId) -> Result<bool, ApiError> {
         if let Some(asset) = self.ledger.asset(asset)? {
-            return Ok(Registered { class: asset.class_id, quantity_asset: asset.quantity_asset });
+            return Ok(asset.quantity_asset);
         }
-        Ok(*self.assets.get(&asset).ok_or(Rejection::UnknownAsset)?)
+        let registrations = self.assets.get(&asset).ok_or(Rejection::UnknownAsset)?;
+        if self.atomic || registrations.len() == 1 {
+            return Ok(registrations[0].quantity_asset);
+        }
+        let mut kind = None;
+        for Registered { class, quantity_asset } in registrations.iter().take(REGISTRATIONS_MAX) {
+            let defined = || self.classes.get(class).map(|class| class.quantity);
+            let fits = self.ledger.class(*class)?.map(|class| class.quantity).or_else(defined) == Some(*quantity_asset);
+            if fits && kind.replace(*quantity_asset) == Some(!quantity_asset) {
+                return Err(Rejection::UnknownAsset.into());
+            }
+        }
+        Ok(kind.filter(|_| registrations.len() <= REGISTRATIONS_MAX).ok_or(Rejection::UnknownAsset)?)
+    }
+
+    /// Refuses a look-alike name for something new, be it given by name, or by its id with the name in the payload.
+    fn check_new_name(&self, request: &TransferRequest, payload: Option<&Payload>) -> Result<(), ApiError> {
+        let (Some(named), ledger_id) = (introduced(request), self.ledger_id) else { return Ok(()) };
+        let name = match named {
+            Named::Name(text) => Some(Name::parse(text)?),
+            Named::Id(_) => payload.and_then(name_in),
+        };
+        let Some((why, name)) = name.and_then(|name| Some((new_name::check(&name).err()?, name))) else {
+            return Ok(());
+        };
+        let (id, exists) = match request.act {
+            Act::Enroll => (party_id(ledger_id, &name).0, self.ledger.party(party_id(ledger_id, &name))?.is_some()),
+            Act::Define => (class_id(ledger_id, &name).0, self.ledger.class(class_id(ledger_id, &name))?.is_some()),
+            _ => (asset_id(ledger_id, &name).0, self.ledger.asset(asset_id(ledger_id, &name))?.is_some()),
+        };
+        match exists || matches!(named, Named::Id(given) if *given != id) {
+            true => Ok(()),
+            false => Err(ApiError::request(Fault::BadName, why)),
+        }
     }
 
     fn payload(&self, request: &TransferRequest) -> Result<Option<Payload>, ApiError> {
-        let named = match request.act {
-            Act::Enroll => &request.party,
-            Act::Define => &request.class,
-            Act::Register => &request.asset,
-            _ => &None,
-        };
-        let bytes = match (&request.payload, named) {
+        let bytes = match (&request.payload, introduced(request)) {
             (Some(payload), _) => payload.as_str().to_owned(),
             (None, Some(Named::Name(text))) => default_payload(&Name::parse(text)?),
             (None, _) => return Ok(None),
@@ -185,6 +229,19 @@ impl<'a> Preparation<'a> {
         let mut salt = [0; 32];
         getrandom::fill(&mut salt).map_err(|error| Cause::Internal(format!("no random salt: {error}")))?;
         Ok(Some(Payload { salt, bytes: bytes.into_bytes() }))
+    }
+}
+
+/// How many different registrations of one asset in one batch are looked at for an amendment.
+const REGISTRATIONS_MAX: usize = 8;
+
+/// The party, class or asset that a request adds to the ledger.
+fn introduced(request: &TransferRequest) -> Option<&Named> {
+    match request.act {
+        Act::Enroll => request.party.as_ref(),
+        Act::Define => request.class.as_ref(),
+        Act::Register => request.asset.as_ref(),
+        _ => None,
     }
 }
 

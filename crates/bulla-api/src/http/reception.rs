@@ -35,6 +35,9 @@ static LEDGER: HeaderName = HeaderName::from_static(LEDGER_HEADER);
 pub(super) fn reception(app: &App, route: Option<&'static Route>) -> MethodRouter {
     let ledger_id = app.node.ledger_id().to_string().parse().expect("a UUID is a header value");
     let metrics = RouteMetrics::new(route.map_or("none", |route| route.path));
+    if route.is_some_and(|route| route.operations.iter().any(|operation| operation.method == "POST")) {
+        metrics.expect_writes();
+    }
     let reads_the_ledger = route.is_some_and(Route::reads_the_ledger);
     let reception = Arc::new(Reception { app: app.clone(), route, reads_the_ledger, ledger_id, metrics });
     any_service(service_fn(move |request| reception.clone().receive(request)))

@@ -21,6 +21,15 @@ impl RouteMetrics {
         RouteMetrics { route, seconds: Default::default(), answered_ok: Default::default() }
     }
 
+    /// Starts at 0 the series of refused writes. An alert on `increase` misses the first step of a series that was not there.
+    pub(super) fn expect_writes(&self) {
+        super::metrics::recorder();
+        for status in ["429", "500", "503", "507"] {
+            counter!("bulla_http_requests_total", "method" => "POST", "route" => self.route, "status" => status)
+                .increment(0);
+        }
+    }
+
     pub(super) fn answered(&self, method: &Method, status: StatusCode, took: Duration) {
         let at = METHODS.iter().position(|named| method == named).unwrap_or(METHODS.len() - 1);
         let (method, route) = (METHODS[at], self.route);

@@ -87,18 +87,15 @@ pub fn router(node: Node) -> Router {
 /// The same, with the cosignatures of these witnesses, these timestamps, and for those only who are let in.
 pub(crate) fn router_with(node: Node, witnesses: Witnesses, timestamps: Timestamps, access: Access) -> Router {
     metrics::recorder();
-    let room = Room::new(&node.options().limits);
-    let app = App::new(Shared {
-        node,
-        witnesses,
-        timestamps,
-        access,
-        room,
-        remembered: Remembered::default(),
-        changing: Changing::default(),
-    });
+    let app = app(node, witnesses, timestamps, access);
     let unknown = Router::new().fallback_service(reception(&app, None));
     ROUTES.iter().fold(unknown, |router, route| router.route(route.path, reception(&app, Some(route))))
+}
+
+pub(super) fn app(node: Node, witnesses: Witnesses, timestamps: Timestamps, access: Access) -> App {
+    let room = Room::new(&node.options().limits);
+    let (remembered, changing) = (Remembered::default(), Changing::default());
+    App::new(Shared { node, witnesses, timestamps, access, room, remembered, changing })
 }
 
 /// Tells everybody that there is no room for them, and hangs up.

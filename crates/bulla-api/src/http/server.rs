@@ -9,13 +9,14 @@ use std::error::Error;
 use std::io::{self, ErrorKind::ConnectionAborted, ErrorKind::ConnectionReset};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::Router;
 use bulla_node::Node;
 use bulla_node::config::LimitsSection;
 use hyper::Request;
-use hyper::body::Incoming;
+use hyper::body::{Body, Incoming};
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
@@ -29,6 +30,7 @@ use tokio_io_timeout::TimeoutStream;
 use tokio_rustls::TlsAcceptor;
 
 use super::connections::{Connections, Place};
+use super::linger::Lingering;
 use super::routes::{refusals, router};
 use super::{descriptors, metrics};
 use crate::access::{Access, Reread, Shown, now};
@@ -205,14 +207,15 @@ impl Door {
         let tls = self.shown.as_ref().map(|shown| TlsAcceptor::from(shown.now().tls.clone()));
         let (watcher, header_time) = (self.graceful.watcher(), self.header_time);
         // A caller who takes nothing of an answer for this long is gone.
-        let mut stream = TimeoutStream::new(stream);
+        let unread = Arc::<AtomicBool>::default();
+        let mut stream = TimeoutStream::new(Lingering::new(stream, unread.clone()));
         stream.set_write_timeout(Some(self.reading_time));
         let stream = Box::pin(stream);
         async move {
             let ended = match tls {
-                None => answer(stream, router, place, watcher, header_time).await,
+                None => answer(stream, router, place, watcher, header_time, unread).await,
                 Some(tls) => match tokio::time::timeout(header_time, tls.accept(stream)).await {
-                    Ok(Ok(stream)) => answer(stream, router, place, watcher, header_time).await,
+                    Ok(Ok(stream)) => answer(stream, router, place, watcher, header_time, unread).await,
                     Ok(Err(error)) => Err(error.into()),
                     Err(late) => Err(late.into()),
                 },
@@ -231,21 +234,26 @@ async fn answer(
     place: Option<Arc<Place>>,
     watcher: Watcher,
     header_time: Duration,
+    unread: Arc<AtomicBool>,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     // HTTP/1.1 only: to tell it from HTTP/2 the builder would wait for first bytes without a limit.
     let mut builder = Builder::new(TokioExecutor::new()).http1_only();
     builder.http1().timer(TokioTimer::new()).header_read_timeout(header_time).max_buf_size(HEAD_BYTES_MAX);
     let routes = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
-        let (place, routes) = (place.clone(), routes.clone());
+        let (place, routes, unread) = (place.clone(), routes.clone(), unread.clone());
         async move {
-            let Some(place) = place else {
-                return routes.call(request).await;
-            };
-            place.work().await;
-            request.extensions_mut().insert(place.clone());
+            let has_body = !request.body().is_end_stream();
+            if let Some(place) = &place {
+                place.work().await;
+                request.extensions_mut().insert(place.clone());
+            }
             let answered = routes.call(request).await;
-            place.wait(true);
+            let is_refused = answered.as_ref().is_ok_and(|answer| !answer.status().is_success());
+            unread.store(has_body && is_refused, Ordering::Relaxed);
+            if let Some(place) = &place {
+                place.wait(true);
+            }
             answered
         }
     });

@@ -23,6 +23,7 @@ use super::catch_up::prepare;
 use super::errors::{ApiError, Cause, Fault};
 use super::extract::Params;
 use super::openapi::{EncodedAnswers, EncodedTransfers, TransfersAnswer, TransfersRequest};
+use super::repeats::{self, Sent};
 use super::{compact, metrics, promise};
 
 // What callers are told about batches is what a node takes at most.
@@ -180,14 +181,31 @@ async fn one(app: &App, mut request: TransferRequest, asked: WaitQuery, sender: 
         Some(prepared) => prepared?,
         None => return Err(Cause::Internal("one request gave no item".to_owned()).into()),
     };
-    one_item(app, item, asked, sender).await.map_err(|error| error.with_ids(made))
+    one_item(app, item, made, asked, sender).await
 }
 
-/// Records one request that is put together already.
-pub(super) async fn one_item(app: &App, item: Item, asked: WaitQuery, sender: Sender) -> Result<Response, ApiError> {
-    let record_id = item.transfer.record_id;
-    let answer = app.node.submit(item).await?;
+/// Records one request that is put together already. `made` has its record id if this node chose that.
+pub(super) async fn one_item(
+    app: &App,
+    item: Item,
+    made: Vec<Uuid>,
+    asked: WaitQuery,
+    sender: Sender,
+) -> Result<Response, ApiError> {
+    let (record_id, sent, before_us) =
+        (item.transfer.record_id, Sent::from(&item.transfer), repeats::before(&app.node));
+    let mut answer = match app.node.submit(item).await {
+        Ok(answer) => answer,
+        Err(error) => return Err(ApiError::from(error).with_ids(made)),
+    };
     metrics::count(&sender.caller, std::slice::from_ref(&answer));
+    if !matches!(answer, Answer::Recorded { repeated: false, .. }) {
+        let earlier =
+            Box::pin(repeats::settle(app, before_us, vec![sent], &made, std::slice::from_mut(&mut answer))).await;
+        if let Answer::Rejected { rejection } = answer {
+            return Err(earlier.error(0, rejection));
+        }
+    }
     let stage = wait_for(app, asked.wait, std::slice::from_ref(&answer), sender).await;
     let mut recorded = recorded(record_id, &answer, stage)?;
     if asked.promise {
@@ -203,7 +221,7 @@ async fn several(
     asked: WaitQuery,
     sender: Sender,
 ) -> Result<Response, ApiError> {
-    let made = requests.iter_mut().filter_map(give_id).collect();
+    let made: Vec<Uuid> = requests.iter_mut().filter_map(give_id).collect();
     let mut items = Vec::with_capacity(requests.len());
     // One result for each request: the problem it has already, or where its answer will be.
     let mut results = Vec::with_capacity(requests.len());
@@ -218,12 +236,19 @@ async fn several(
             Err(error) => results.push(Err(error.at(index))),
         }
     }
+    let (sent, before_us) = (items.iter().map(|item| Sent::from(&item.transfer)).collect(), repeats::before(&app.node));
     let answers = submit(app, &sender.caller, Batch { atomic, items }.into()).await;
-    let answers = answers.map_err(|error| error.with_ids(made))?;
+    let mut answers = answers.map_err(|error| error.with_ids(made.clone()))?;
+    let earlier = repeats::settle(app, before_us, sent, &made, &mut answers).await;
+    if atomic && let Some((index, rejection)) = culprit(&answers) {
+        return Err(earlier.error(index, rejection).at(index));
+    }
     let stage = wait_for(app, asked.wait, &answers, sender).await;
     let results = results.into_iter().enumerate().map(|(index, result)| {
-        let answered = result
-            .and_then(|(record_id, at)| recorded(record_id, &answers[at], stage).map_err(|error| error.at(index)));
+        let answered = result.and_then(|(record_id, at)| match answers[at] {
+            Answer::Rejected { rejection } => Err(earlier.error(at, rejection).at(index)),
+            ref answer => recorded(record_id, answer, stage),
+        });
         match answered {
             Ok(recorded) => ItemAnswer::Recorded(recorded),
             Err(error) => ItemAnswer::Problem(error.problem()),
@@ -240,25 +265,24 @@ async fn several(
     Ok((status(asked.wait, stage), axum::Json(answer)).into_response())
 }
 
-/// Submits a batch; of an atomic one that was rejected, the error is that of the culprit.
+/// Submits a batch, and counts its answers.
 pub(super) async fn submit(app: &App, caller: &Caller, batch: EncodedBatch) -> Result<Vec<Answer>, ApiError> {
-    let (atomic, count) = (batch.atomic, batch.count());
+    let count = batch.count();
     if count == 0 {
         return Ok(Vec::new());
     }
     let answers = app.node.submit_batch(batch).await?;
     assert_eq!(answers.len(), count, "a batch has one answer for each of its items");
     metrics::count(caller, &answers);
-    let culprit = answers.iter().enumerate().find_map(|(index, answer)| match answer {
-        Answer::Rejected { rejection } if *rejection != Rejection::BatchRejected => {
-            Some(ApiError::from(*rejection).at(index))
-        }
+    Ok(answers)
+}
+
+/// The request for which an atomic batch was rejected, and why.
+pub(super) fn culprit(answers: &[Answer]) -> Option<(usize, Rejection)> {
+    answers.iter().enumerate().find_map(|(index, answer)| match *answer {
+        Answer::Rejected { rejection } if rejection != Rejection::BatchRejected => Some((index, rejection)),
         _ => None,
-    });
-    match culprit {
-        Some(error) if atomic => Err(error),
-        _ => Ok(answers),
-    }
+    })
 }
 
 /// Waits for the last of what was recorded to be sealed, if that was asked for. It is safe by then, and a server that is down

@@ -1,11 +1,14 @@
 //! Files with keys: never overwritten, private ones for their owner alone, durable when written.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
+use rustix::process::{getegid, geteuid, getgroups};
+
 use super::KeyFilesError;
+use crate::files::{self, SMALL_BYTES_MAX, directory_of};
 
 /// Who may read a file.
 #[derive(Debug, Clone, Copy)]
@@ -33,7 +36,8 @@ pub(super) fn write_new(path: &Path, bytes: &[u8], access: Access) -> Result<(),
         }
         opened => opened.map_err(failed("make", path))?,
     };
-    file.write_all(bytes).and_then(|()| file.sync_all()).map_err(failed("write", path))
+    let written = file.write_all(bytes).and_then(|()| file.sync_all());
+    written.inspect_err(|_| drop(fs::remove_file(path))).map_err(failed("write", path))
 }
 
 /// Makes a file for its owner alone, which is not there yet, and its name survive a power cut.
@@ -66,7 +70,7 @@ pub(super) fn sync_directory(path: &Path) -> Result<(), KeyFilesError> {
 
 /// Reads a file that should be there; `advice` says what to do when it is not.
 pub(super) fn read(path: &Path, advice: &'static str) -> Result<Vec<u8>, KeyFilesError> {
-    match std::fs::read(path) {
+    match files::read(path, SMALL_BYTES_MAX) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             Err(KeyFilesError::Missing { path: path.to_owned(), advice })
         }
@@ -76,25 +80,25 @@ pub(super) fn read(path: &Path, advice: &'static str) -> Result<Vec<u8>, KeyFile
 
 /// As [`read`], for a file of text.
 pub(crate) fn read_text(path: &Path, advice: &'static str) -> Result<String, KeyFilesError> {
-    String::from_utf8(read(path, advice)?).map_err(|_| KeyFilesError::Wrong {
-        path: path.to_owned(),
-        what: "is not text".to_owned(),
-        advice,
-    })
+    let text = files::decode(read(path, advice)?).map(|text| text.trim_start_matches('\u{feff}').to_owned());
+    text.ok_or_else(|| KeyFilesError::Wrong { path: path.to_owned(), what: "is not text".to_owned(), advice })
 }
 
-/// As [`read_text`], for a file with a secret: one that others may read is refused.
+/// As [`read_text`], for a file with a secret. One that everybody may read is refused.
+///
+/// Kubernetes gives a pod's group access to its volumes (`fsGroup`). So a file of ours loses its group permissions, and one that
+/// we cannot change is accepted if its group is one of ours.
 pub(crate) fn read_private(path: &Path, advice: &'static str) -> Result<String, KeyFilesError> {
     let text = read_text(path, advice)?;
-    let mode = fs::metadata(path).map_err(failed("read", path))?.permissions().mode() & 0o777;
-    match mode & 0o077 {
-        0 => Ok(text),
-        _ => Err(KeyFilesError::OpenToOthers { path: path.to_owned(), mode }),
+    let found = fs::metadata(path).map_err(failed("read", path))?;
+    let mode = found.mode() & 0o777;
+    let tighten =
+        || found.uid() == geteuid().as_raw() && fs::set_permissions(path, Permissions::from_mode(mode & 0o700)).is_ok();
+    let is_our_group = || getgroups().into_iter().flatten().chain([getegid()]).any(|ours| ours.as_raw() == found.gid());
+    match mode & 0o007 == 0 && (mode & 0o070 == 0 || tighten() || is_our_group()) {
+        true => Ok(text),
+        false => Err(KeyFilesError::OpenToOthers { path: path.to_owned(), mode }),
     }
-}
-
-fn directory_of(path: &Path) -> &Path {
-    path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 pub(super) fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> KeyFilesError {

@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use bulla_client::{Client, ClientOptions};
-use bulla_node::config::ClusterConfig;
+use bulla_node::config::{ClusterConfig, ServerConfig};
 use bulla_node::{Node, identity_files};
 use bulla_sealing::Policy;
 
@@ -44,7 +44,7 @@ impl Cluster {
         set(&mut config);
         let failed = |error: &(dyn std::error::Error + 'static)| Failure::could_not(chain(error));
         config.check().map_err(|error| failed(&error))?;
-        fs::write(directory.join("cluster.toml"), config.to_toml())
+        fs::write(directory.join("cluster.toml"), ServerConfig::new(config.clone()).to_toml())
             .map_err(|error| Failure::caused("cannot write the configuration of the servers", &error))?;
         let keys = directory.join(KEYS);
         keygen::generate(&config, &keys).map_err(|error| failed(&error))?;
@@ -88,7 +88,7 @@ impl Cluster {
     pub(crate) async fn embed(&self, at: usize) -> Result<Server, Failure> {
         let node = &self.config.nodes[at];
         let identity = identity_files::load(&node.data).map_err(|error| Failure::could_not(chain(&error)))?;
-        Server::open(&self.config, node, &identity).await
+        Server::open(&ServerConfig::new(self.config.clone()), node, &identity).await
     }
 
     /// Takes a server away between two instructions, as a power cut would: `kill -9`.

@@ -158,7 +158,7 @@ impl Asked {
     fn of(configured: &ClusterTimestamp) -> Result<Asked, TimestampsError> {
         let authority = configured.certificate.as_deref().map(read_certificate).transpose()?;
         Ok(Asked {
-            url: configured.url.clone(),
+            url: configured.public_url(),
             client: TimestampClient::new(&configured.url, authority.clone(), TIME_MAX)?,
             authority,
             every: Duration::from_secs(configured.every_s.into()),
@@ -168,7 +168,8 @@ impl Asked {
 }
 
 fn read_certificate(path: &Path) -> Result<TimestampAuthority, TimestampsError> {
-    let text = std::fs::read(path).map_err(|source| TimestampsError::Unreadable { path: path.to_owned(), source })?;
+    let text = crate::files::read(path, crate::files::SMALL_BYTES_MAX)
+        .map_err(|source| TimestampsError::Unreadable { path: path.to_owned(), source })?;
     TimestampAuthority::from_pem(&text).map_err(|source| TimestampsError::Certificate { path: path.to_owned(), source })
 }
 

@@ -67,7 +67,10 @@ fn open(to: &Path, configs: &[ConfigLeaf], servers: &Servers) -> Result<(Store, 
     let believed = servers.given_policy()?;
     let stated = configs.last().and_then(|config| Policy::from_config(config).ok());
     if believed.is_some_and(|believed| !stated.is_some_and(|stated| stated.has_same_servers(&believed))) {
-        return Err(Failure::no("the ledger has other keys or names than the policy; nothing was copied"));
+        return Err(Failure::could_not(
+            "the ledger has other keys or names than the policy; nothing was copied; if servers were added or removed, give \
+             the current policy",
+        ));
     }
     let store = Store::open_backup(to, configs, StoreOptions::default()).map_err(|error| not_opened(error, configs))?;
     let before = store.ledger().durable().height.map_or(0, |height| height + 1);

@@ -12,6 +12,7 @@ use clap::Subcommand;
 use super::exit::chain;
 use super::verify::verify_files;
 use super::{Exit, Failure, Printer, Servers};
+use crate::logging::note;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupCommand {
@@ -34,7 +35,7 @@ impl BackupCommand {
                 let policies = servers.given_policy()?.map(|policy| vec![policy]);
                 let verified = verify_files(&dir, None, policies, printer);
                 if matches!(verified, Ok(Exit::No)) && !printer.json() {
-                    eprintln!("no server mends a backup: {MAKE_ANOTHER}");
+                    note(&format!("no server mends a backup: {MAKE_ANOTHER}"));
                 }
                 verified
             }

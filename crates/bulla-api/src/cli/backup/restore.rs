@@ -151,9 +151,9 @@ fn is_free(data: &Path) -> Result<(), Failure> {
         Ok(found) if found.genesis.recovered_from.is_some() => Ok(()),
         Ok(_) => occupied("a server of before"),
         Err(StorageError::NoIdentity { .. }) => {
-            match std::fs::read_dir(data).is_ok_and(|mut inside| inside.next().is_some()) {
-                true => occupied("something else"),
-                false => Ok(()),
+            match bulla_node::directory_contents(data).map_err(failed)?.is_empty() {
+                true => Ok(()),
+                false => occupied("something else"),
             }
         }
         Err(error) => Err(failed(error)),

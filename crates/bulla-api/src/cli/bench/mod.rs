@@ -3,7 +3,7 @@
 mod named;
 mod own;
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -222,7 +222,7 @@ impl Bench {
     }
 
     fn write_page(&self, html: &str) -> Result<(), Failure> {
-        self.for_page(|path| fs::write(path, html))
+        self.for_page(|path| crate::files::write(path, html))
     }
 
     fn for_page(&self, act: impl FnOnce(&Path) -> io::Result<()>) -> Result<(), Failure> {
@@ -258,8 +258,8 @@ mod tests {
         let (page, bench) = (home.path().join("page.html"), bench("page.html"));
         bench.write_page("one").unwrap();
         bench.make_room_for_page().unwrap();
-        assert_eq!(fs::read_to_string(&page).unwrap(), "one");
+        assert_eq!(std::fs::read_to_string(&page).unwrap(), "one");
         bench.write_page("two").unwrap();
-        assert_eq!(fs::read_to_string(&page).unwrap(), "two");
+        assert_eq!(std::fs::read_to_string(&page).unwrap(), "two");
     }
 }

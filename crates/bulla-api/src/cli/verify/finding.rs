@@ -145,7 +145,7 @@ pub(super) fn keep_evidence(directory: &Path, checkpoint: &Checkpoint, note: &st
     let root = checkpoint.root.to_string();
     let path = directory.join(format!("evidence-{}-{}.checkpoint", checkpoint.size, &root[..16]));
     std::fs::create_dir_all(directory)
-        .and_then(|()| std::fs::write(&path, note))
+        .and_then(|()| crate::files::write(&path, note))
         .map_err(|error| Failure::caused(format_args!("cannot keep the evidence in {}", path.display()), &error))?;
     Ok(path)
 }

@@ -1,16 +1,16 @@
 //! What this verifier has seen: the signed checkpoints by which it would notice a history that is taken back.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::Write;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use bulla_sealing::{Checkpoint, Policy, SealError, SignedNote};
+use bulla_sealing::{Checkpoint, Policy, RECEIPT_BYTES_MAX, SealError, SignedNote};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::super::Failure;
-use super::super::exit::chain;
+use super::super::exit::{chain, read_evidence};
+use crate::files::{self, SMALL_BYTES_MAX, beside};
 
 /// A checkpoint that satisfied the policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,8 +39,7 @@ impl Signed {
     /// Reads a signed checkpoint from a file of the verifier's own.
     /// One of the policies must accept it.
     pub(super) fn read(path: &Path, policies: &[Policy]) -> Result<Signed, Failure> {
-        let bytes =
-            fs::read(path).map_err(|error| Failure::caused(format_args!("cannot read {}", path.display()), &error))?;
+        let bytes = read_evidence(path, RECEIPT_BYTES_MAX)?;
         Signed::parse(&bytes, policies)
             .map_err(|why| Failure::could_not(format!("{} is no sealed checkpoint: {why}", path.display())))
     }
@@ -90,7 +89,7 @@ impl State {
         lock.lock().map_err(failed("lock"))?;
         let ledger_id = policies[0].ledger_id();
         let mut state = State { path: path.to_owned(), ledger_id, newest: None, servers: BTreeMap::new(), _lock: lock };
-        let text = match fs::read(path) {
+        let text = match files::read(path, SMALL_BYTES_MAX) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(state),
             Err(error) => return Err(failed("read")(error)),
@@ -141,24 +140,5 @@ impl State {
 
 /// Replaces a file, so that a power cut leaves the old one or the new one.
 pub(super) fn replace(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
-    let partial = beside(path, "partial");
-    let written = || {
-        let mut file = File::create(&partial)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&partial, path)?;
-        match path.parent() {
-            Some(parent) if !parent.as_os_str().is_empty() => File::open(parent)?.sync_all(),
-            _ => File::open(".")?.sync_all(),
-        }
-    };
-    written().map_err(|error| Failure::caused(format_args!("cannot write {}", path.display()), &error))
-}
-
-/// `name.end`, in the same directory.
-fn beside(path: &Path, end: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(".");
-    name.push(end);
-    PathBuf::from(name)
+    files::write(path, bytes).map_err(|error| Failure::caused(format_args!("cannot write {}", path.display()), &error))
 }

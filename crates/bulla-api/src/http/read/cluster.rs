@@ -3,26 +3,52 @@
 use axum::extract::State;
 use axum::{Extension, Json};
 use bulla_client::{
-    ClusterView, HealthView, Leader, MemberView, OtherRootView, OtherServerView, Problem, ProgressView, QuarantineView,
-    Role, Time, UnsealedView,
+    ClusterReport, ClusterView, HealthView, Leader, MemberView, OtherRootView, OtherServerView, Problem, ProgressView,
+    QuarantineView, Role, Time, UnsealedView,
 };
 use bulla_node::{Belonging, Member, MemberStatus, Node, QuarantineStatus};
 
 use crate::administered::record_act;
 use crate::http::app::App;
 use crate::http::caller::Caller;
-use crate::http::errors::{ApiError, Cause};
+use crate::http::errors::{ApiError, COPIED, Cause};
 use crate::http::{body, erase, scrub};
 
 /// The cluster as this node sees it.
 #[utoipa::path(get, path = "/v1/cluster", tag = "operate", responses(
-    (status = 200, body = ClusterView),
+    (status = 200, body = ClusterReport),
     (status = "default", body = Problem, content_type = "application/problem+json"),
 ))]
-pub(crate) async fn cluster(State(app): State<App>) -> Json<ClusterView> {
+pub(crate) async fn cluster(State(app): State<App>) -> Json<ClusterReport> {
     let (witnesses, timestamps) = (app.witnesses.views(), app.timestamps.view());
-    Json(ClusterView { witnesses, timestamps, ..cluster_view(&app.node).await })
+    let view = ClusterView { witnesses, timestamps, ..cluster_view(&app.node).await };
+    Json(ClusterReport::new(view, warnings(&app.node)))
 }
+
+/// Codes and details of what needs an operator.
+fn warnings(node: &Node) -> Vec<(&'static str, String)> {
+    let (jump_s, ahead_s) = (node.clock_jump().as_secs(), node.ledger_time_ahead().as_secs());
+    let mut warnings = Vec::new();
+    if jump_s > 0 {
+        let detail = format!("the system clock jumped {jump_s} s ahead; set it right, or it is used after ten minutes");
+        warnings.push(("clock_jumped", detail));
+    }
+    if ahead_s > LEDGER_AHEAD_S_MAX {
+        let time = Time::from_micros(node.ledger().last_time_us());
+        let detail = format!(
+            "the ledger's time, {time}, is {ahead_s} s ahead of this node's clock. If the clock is behind, set it right. If \
+             not, new records get that time until it has come; give them their real date as event_time"
+        );
+        warnings.push(("ledger_time_ahead", detail));
+    }
+    if node.is_copy() {
+        warnings.push(("copied_directory", COPIED.to_owned()));
+    }
+    warnings
+}
+
+/// Up to this, the leader's clock may differ from the others' without a correction.
+const LEDGER_AHEAD_S_MAX: u64 = 60;
 
 /// Has another server lead, and answers once it does. Recording goes on meanwhile.
 #[utoipa::path(post, path = "/v1/cluster/leader", tag = "operate", request_body = Leader, responses(
@@ -63,6 +89,7 @@ pub(crate) async fn ready(State(app): State<App>) -> Result<&'static str, ApiErr
     }
     match app.node.belonging() {
         Belonging::Removed => Err(Cause::Removed.into()),
+        _ if app.node.is_copy() => Err(Cause::Copied.into()),
         _ if app.node.leader().await.is_none() => Err(Cause::NotReady.into()),
         Belonging::NotAdded => Err(Cause::NotAdded.into()),
         Belonging::Signs { .. } => Ok("ready\n"),

@@ -14,6 +14,7 @@ use tower_http::compression::CompressionLayer;
 use tower_http::compression::predicate::{DefaultPredicate, Predicate};
 
 use crate::http::app::App;
+use crate::http::caller::let_in;
 use crate::http::errors::{ApiError, Missing};
 use crate::http::extract::Segment;
 
@@ -72,6 +73,8 @@ pub(crate) async fn checkpoint_of_size(
 
 /// A tile of hashes, `<level>/<index>[.p/<width>]`, or a bundle of entries, `entries/<index>[.p/<width>]`, as in C2SP
 /// tlog-tiles.
+///
+/// Hashes are public. Entries need the role that `entries` under `[access]` names.
 #[utoipa::path(get, path = "/tile/{path}", tag = "prove",
     params(("path" = String, Path, description = "Such as `0/x001/234`, `1/000.p/8`, `entries/005`.")), responses(
     (status = 200, description = "Hashes of 32 bytes, or entries behind their lengths.", content_type = "application/octet-stream"),
@@ -84,6 +87,8 @@ pub(crate) async fn tile(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let coordinate = Coordinate::parse(&path).ok_or(Missing::Tile)?;
+    let role = app.access.entries.filter(|_| coordinate.level.is_none() && app.access.tokens.is_some());
+    let_in(&app, role, &headers, true)?;
     let content = app
         .read(move |_, ledger| {
             let Coordinate { level, index, width } = coordinate;
@@ -95,6 +100,10 @@ pub(crate) async fn tile(
         .await?;
     let content = content.ok_or(Missing::Tile)?;
     let mut answer = Served { content, content_type: "application/octet-stream", for_ever: true }.answer(&headers);
+    if role.is_some() {
+        // A shared cache would hand it to callers without a token.
+        answer.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("private, max-age=31536000, immutable"));
+    }
     if coordinate.level.is_none() {
         answer.extensions_mut().insert(Compressible);
     }
@@ -217,7 +226,9 @@ impl Served {
         let tag = HeaderValue::from_str(&format!("W/\"{digest}\"")).expect("hexadecimal digits");
         let cached = if self.for_ever { "public, max-age=31536000, immutable" } else { "no-cache" };
         let known = request.get_all(IF_NONE_MATCH).iter().filter_map(|value| value.to_str().ok());
-        let known = known.flat_map(|value| value.split(',')).any(|one| one.trim() == tag);
+        // The weak comparison of RFC 9110, section 13.1.2.
+        let matches = |one: &str| one == "*" || one.strip_prefix("W/").unwrap_or(one) == format!("\"{digest}\"");
+        let known = known.flat_map(|value| value.split(',')).map(str::trim).any(matches);
         let headers = [(CACHE_CONTROL, HeaderValue::from_static(cached)), (ETAG, tag)];
         match known {
             true => (StatusCode::NOT_MODIFIED, headers).into_response(),

@@ -98,7 +98,7 @@ async fn a_ledger_whose_servers_are_all_destroyed_goes_on_from_its_backup_and_ol
     // Whoever asks for a ledger by its keys gets no copy of one with others.
     let refused = cluster.run(&["backup", "create", "--to", "third-backup", "--policy", "old-policy"]).await;
     let words = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(refused.status.code() == Some(1) && words.contains("nothing was copied"), "{words}");
+    assert!(refused.status.code() == Some(2) && words.contains("nothing was copied"), "{words}");
     assert!(!cluster.directory().join("third-backup").exists());
     fs::remove_dir_all(cluster.directory().join("backup")).unwrap();
 
